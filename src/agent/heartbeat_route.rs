@@ -12,7 +12,7 @@ use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request};
 use crate::probe::heartbeat::Call;
 
-/// A handle through which an HTTP server delivers heartbeat calls to an agent.
+/// A handle that lets an HTTP server pass heartbeat requests from monitored jobs to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
 
 impl HeartbeatRoute {
@@ -31,7 +31,8 @@ impl HeartbeatRoute {
         let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
         let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
         let call = parse_suffix(suffix);
-        // `Call::Start` has no effect, so it can be used to check the secret of an invalid call.
+        // The request is invalid, but its secret must still be checked. `Call::Start` does that
+        // without changing any state.
         if !self.0.receive_heartbeat(secret, call.unwrap_or(Call::Start)) {
             return HeartbeatRoute::not_found();
         }

@@ -187,7 +187,8 @@ fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
     }
 }
 
-/// Returns the shorter of the module's timeout and the scraper's, less a margin for the response.
+/// Returns the probe's timeout: the module's or the scraper's, whichever is shorter. The scraper's
+/// is first reduced by a margin for sending the response.
 fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
     let scraper = scraper.filter(|scraper| !scraper.is_zero());
     let scraper = scraper.map(|scraper| scraper.saturating_sub(TIMEOUT_MARGIN).max(scraper / 2));

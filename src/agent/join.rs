@@ -60,8 +60,9 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
     })
 }
 
-/// Fails if this host has an agent service that the user can't access, and the user has no agent of
-/// their own in `dir`. Joining would use up the invitation and leave the service without a manager.
+/// Fails if the user probably meant to join the system's agent service: the service exists, the
+/// user can't access it, and `dir` holds no agent of their own. Joining would use up the invitation
+/// and leave the service without a manager.
 fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
     if files::exists(dir) || !files::is_service_dir_inaccessible("agent") {
         return Ok(());

@@ -160,7 +160,8 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     let mut managers = KnownManagers::open(dir, 0)?;
     let id = match (managers.find_id(name), name.as_str().parse()) {
         (Ok(id), _) => id,
-        // A manager may be known only as the owner of the configuration.
+        // A manager that isn't in the list of known managers may still own the active
+        // configuration.
         (Err(_), Ok(id)) if settings.revision.as_ref().is_some_and(|r| r.owner == id) => id,
         (Err(error), _) => return Err(error),
     };

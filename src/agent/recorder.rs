@@ -22,11 +22,11 @@ use crate::sys::threads::lock;
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is treated as a
 /// step.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// Number of results after a change that also count as notable, because they may decide whether the
-/// target is up or down.
+/// Number of results after a change between success and failure that are still treated as
+/// significant, because they may decide whether the target is up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// Interval at which unchanged TLS details and notes are recorded again. It must be less than the one
-/// hour of history that a manager reads at startup.
+/// Interval at which a target's TLS details and explanatory note are recorded again if unchanged.
+/// It must be less than the one hour of history that a manager reads at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
@@ -46,7 +46,8 @@ struct LatestResult {
     notable: u64,
     /// `None` if the probe succeeded.
     failure: Option<Box<Failure>>,
-    /// How many more results will count as notable because of the last change.
+    /// How many more results are treated as significant because the target recently changed between
+    /// success and failure.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<(Box<Tls>, Mono)>,
@@ -60,9 +61,10 @@ struct LatestResults {
     unresolved: HashMap<Name, Mono>,
     /// The targets that are probed at cached addresses because lookups keep failing.
     stale: BTreeSet<Name>,
-    /// The note that was last recorded for each target that has one, and when.
+    /// Each target's last recorded note (a caveat about a successful probe), and when it was
+    /// recorded.
     notes: HashMap<Name, (String, Mono)>,
-    /// Wall minus monotonic time, as last recorded, in microseconds.
+    /// The last recorded offset of the wall clock from the monotonic clock, in microseconds.
     wall_offset: Option<i128>,
     unchecked_log: LogLimit,
 }
@@ -155,8 +157,8 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // A heartbeat can be waiting for a year before it goes down, and must not appear to have
-        // been down for all that time.
+        // A heartbeat may wait up to a year for its first request before it goes down. Treat a new
+        // failure reason as a change, so that the wait isn't shown as downtime.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
@@ -172,7 +174,7 @@ impl Recorder {
         *previous = latest;
     }
 
-    /// Records the note of a successful probe, unless it is unchanged and was recorded recently.
+    /// Records a caveat about a successful probe, unless the same one was recorded recently.
     pub(crate) fn record_note(&self, target: &Name, note: Option<String>, now: Mono) {
         let mut table = lock(&self.table);
         let is_known = match (table.notes.get(target), &note) {
@@ -233,11 +235,11 @@ impl Recorder {
         names.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
-    /// Takes a consistent snapshot of the table.
+    /// Takes a consistent snapshot of the targets' latest results.
     ///
     /// Returns the last sequence number, the states of the targets in `names`, and all other
-    /// targets with a notable result after sequence number `mark`. Each of these other targets is
-    /// paired with `true` if its state still depends on further results.
+    /// targets whose state may have changed after sequence number `mark`. Each of these other
+    /// targets is paired with `true` if its state still depends on further results.
     pub fn states(&self, names: &[Name], mark: u64) -> (u64, Vec<TargetNow>, Vec<(Name, bool)>) {
         let table = lock(&self.table);
         let seq = self.spool.last();
@@ -251,7 +253,8 @@ impl Recorder {
         (seq, states, others)
     }
 
-    /// Records whether the latest probe of `target` used stale addresses.
+    /// Records whether the latest probe of `target` used cached addresses because DNS lookups are
+    /// failing.
     pub(crate) fn set_stale(&self, target: &Name, is_stale: bool) {
         let mut table = lock(&self.table);
         if is_stale {
@@ -261,13 +264,13 @@ impl Recorder {
         }
     }
 
-    /// Returns whether any target is probed at stale addresses.
+    /// Returns whether any target is probed at cached addresses because DNS lookups are failing.
     pub(crate) fn has_stale_targets(&self) -> bool {
         !lock(&self.table).stale.is_empty()
     }
 
-    /// Returns the targets that are probed at stale addresses, limited to the number that fits in a
-    /// status message.
+    /// Returns the targets that are probed at cached addresses because DNS lookups are failing, up
+    /// to the number that fits in a status message.
     pub(crate) fn stale_targets(&self) -> Vec<Name> {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }

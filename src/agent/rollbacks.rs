@@ -14,7 +14,8 @@ use crate::model::record;
 use crate::net::link::protocol::{EpochRange, Fork};
 use crate::sys::journal::Follower;
 
-/// Follows forks back to the epoch of the original run, which names the spool's files.
+/// Returns the epoch of the run from which `epoch` was forked, directly or indirectly. The spool's
+/// files are named after that original epoch.
 ///
 /// In `forks`, each fork must come after its parent.
 pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
@@ -96,7 +97,8 @@ impl ForkSearch {
         if self.last_common >= last {
             return None;
         }
-        // Forks are rare, and comparing only the last record is enough to rule one out.
+        // Compare the last record first. The two sides rarely diverge, and a match there proves
+        // that they haven't.
         Some(if self.is_forked { self.last_common.midpoint(self.differs) } else { last })
     }
 }

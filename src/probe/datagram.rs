@@ -19,7 +19,8 @@ const RESEND_AFTER_MAX: Duration = Duration::from_secs(1);
 /// The maximum number of a host's addresses that one probe tries.
 const ADDRESSES_MAX: usize = 4;
 
-/// The requests that one probe may send.
+/// The addresses to which one ping or DNS probe may send requests, and how many requests each may
+/// get.
 #[derive(Clone, Copy)]
 pub(super) struct Attempts<'a> {
     /// The allowed addresses, best first. There is at least one.
@@ -31,7 +32,7 @@ pub(super) struct Attempts<'a> {
 
 /// The outcome of a probe's requests.
 pub(super) struct Finding {
-    /// The address that decided the outcome.
+    /// The address whose reply or failure determined the probe's result.
     pub addr: SocketAddr,
     /// The number of requests to `addr`, up to and including the one that was answered.
     pub tries: u32,
@@ -68,7 +69,7 @@ pub(super) fn run(
         return Ok(sample);
     }
 
-    // Wait for a fresh lookup only if the probe failed.
+    // A fresh DNS lookup is worth waiting for only if the probe failed.
     let has_failed = !sample.ok();
     let wait = if has_failed { request.target.timeout / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);

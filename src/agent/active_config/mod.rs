@@ -18,12 +18,12 @@ use crate::sys::log::{self, LogLimit};
 /// Maximum size of the revision line that precedes the configuration in the file.
 const REVISION_BYTES_MAX: usize = 1024;
 
-/// Returns whether `offered` should replace `current`, which was applied at `since`. Returns
-/// `false` if they have the same content.
+/// Returns whether the configuration revision `offered` should replace `current`, which was applied
+/// at `since`. Returns `false` if they have the same content.
 ///
 /// # Errors
 ///
-/// Unless `take_over` is set, fails if `offered` has a different owner or is not newer.
+/// Unless `take_over` is set, fails if `offered` belongs to a different manager or is not newer.
 fn replaces(
     current: Option<&Revision>,
     since: Option<Wall>,
@@ -89,7 +89,7 @@ impl ActiveConfig {
         (ActiveConfig { path, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
     }
 
-    /// Validates, saves and activates an offered configuration.
+    /// Validates, saves and activates a configuration that a manager has sent.
     ///
     /// Returns the targets to probe from now on, or `None` if the configuration is already active.
     ///

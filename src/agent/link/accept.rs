@@ -54,8 +54,7 @@ pub fn serve(
 /// Runs a session until it ends, and logs its start and end. `origin` describes the manager's
 /// address.
 ///
-/// Returns `true` if the manager resumed the transfer of records, which shows that it accepted the
-/// agent.
+/// Returns `true` if the manager asked for records, which shows that it accepted the agent.
 pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> bool {
     let name = &channel.peer.name;
     let agent = Arc::clone(&session.agent);

@@ -21,7 +21,8 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// The minimum time between connection attempts that are made to test the agent's own network.
+/// Minimum time between the extra connection attempts that test whether the agent's own network
+/// works.
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
@@ -83,7 +84,8 @@ fn sleep_until_queried(agent: &Agent, delay: Duration) {
     }
 }
 
-/// Passes the outcome of a connection attempt to the prober, as evidence about the network.
+/// Tells the prober whether a connection to a manager succeeded, which helps it decide whether the
+/// agent's network is down.
 fn record_attempt(agent: &Agent, dialled: &DialResult) {
     let contact = match dialled.outcome.as_ref().err().map(|failure| failure.why) {
         None | Some(FailureKind::Refused) => Contact::ManagerReached,

@@ -59,7 +59,7 @@ impl AlertReceiver {
 /// The state of the alert.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// When the last manager disconnected, if the disconnection has been reported in an alert.
+    /// When the last manager disconnected, or `None` if no alert has been sent about that.
     notified: Option<Wall>,
     /// The start of the current period in which this host has been online without a manager.
     online: Option<Mono>,
@@ -139,8 +139,8 @@ fn poll(
     let absence = now.since(last_contact);
     let due = watchdog.due(last_contact, now, || {
         let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
-        // Ignore results from the first half of the manager's absence, because they may predate a
-        // network failure.
+        // Ignore probe results from the first half of the time since the manager disconnected,
+        // because they may predate a network failure.
         is_online(resolver, receiver, &targets, wall.before(absence / 2))
     });
     let Some(condition) = due else {

@@ -147,7 +147,7 @@ impl AgentOptions {
     }
 }
 
-/// Reads `--alert`. Errors do not quote the value, as they do for other options, because it may be
+/// Reads `--alert`. Unlike errors for other options, its errors don't quote the value, which may be
 /// a secret URL.
 fn read_alert(args: &Args) -> Result<Option<AlertReceiver>, String> {
     let Some(text) = args.get("--alert") else { return Ok(None) };

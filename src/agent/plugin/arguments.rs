@@ -125,8 +125,8 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// Adds a string that can match anywhere. If the protocol has a single default string, the new
-    /// string replaces it.
+    /// Adds an expected string that may appear anywhere in the response. If the protocol has a
+    /// single default string, the new string replaces it.
     fn add(&mut self, text: Word) {
         if self.at_start && self.texts.len() < 2 {
             self.texts.clear();

@@ -33,7 +33,8 @@ pub fn plugin() -> Option<String> {
 pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
     let (text, state) = match arguments::read(plugin, args) {
         Ok(Invocation::Check(check)) => report(&check, &run_probe(&check), clock::wall()),
-        // Help exits as UNKNOWN, so that mistyping -H as -h does not look like a passing check.
+        // Exit with the UNKNOWN status after printing help, so that mistyping -H as -h does not
+        // look like a passing check.
         Ok(Invocation::Print(text)) => (text, PluginState::Unknown),
         Err(error) => {
             // The error goes to stdout, because that is what monitoring systems display.

@@ -33,8 +33,8 @@ pub struct CheckResult {
     pub tls: Option<Tls>,
     /// An address that was tried first but did not respond quickly.
     pub slow: Option<SocketAddr>,
-    /// `None` on success. `--refuse` applies to [`FailureKind::Refused`], and `--mismatch` to
-    /// [`FailureKind::Mismatch`].
+    /// Why the probe failed, or `None` on success. `--refuse` sets the exit status for
+    /// [`FailureKind::Refused`], and `--mismatch` for [`FailureKind::Mismatch`].
     pub failure: Option<Failure>,
     /// The `--verbose` trace, one step per line. Empty without that option.
     pub steps: String,
@@ -263,7 +263,8 @@ fn timeout_message(check: &Check) -> String {
     format!("got nothing within {}", format_duration(check.timeout))
 }
 
-/// Returns a mismatch or, if nothing was received, a failure with the given reason and cause.
+/// Builds the failure for an unexpected response. It is a mismatch if any data was received, and
+/// otherwise has the given reason and cause.
 fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> Failure {
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();

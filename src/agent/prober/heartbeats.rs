@@ -1,4 +1,5 @@
-//! Polls heartbeats ahead of schedule, so that a call or a missed deadline is recorded immediately.
+//! Polls heartbeat targets ahead of schedule, so that a request from a monitored job or a missed
+//! deadline is recorded immediately.
 
 use std::time::Duration;
 
@@ -45,7 +46,8 @@ impl Prober {
     }
 
     fn poll_within(&self, slot: usize, delay: Duration) {
-        // The minimum delay limits the number of records that a flood of calls can cause.
+        // The minimum delay limits the number of records that a flood of heartbeat requests can
+        // cause.
         let at = clock::mono().after(delay.max(INTERVAL_MIN));
         lock(&self.pool).schedule.bring_forward(slot, at);
         self.wake.notify_one();

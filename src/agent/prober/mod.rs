@@ -58,7 +58,7 @@ pub struct Prober {
     /// Wakes an idle worker.
     wake: Condvar,
     route_file: Mutex<RouteFile>,
-    /// Wakes the `path` thread.
+    /// Wakes the thread that monitors the agent's LAN and internet connection.
     path_wake: Notifier,
 }
 
@@ -66,15 +66,17 @@ pub struct Prober {
 #[derive(Default)]
 struct PoolState {
     schedule: Schedule,
-    /// Holds the results of unanswered probes until the cause is known.
+    /// Monitors the agent's own network, and holds back the results of unanswered probes until
+    /// their cause is known.
     path: PathMonitor<(Job, Sample)>,
     /// The value of `path.held_changes` when the pending results were last saved.
     saved_changes: u64,
-    /// The state of the network path when the senders were last notified.
+    /// The state of the LAN and the internet connection when the threads that send to managers were
+    /// last notified.
     notified_path: PathSummary,
-    /// When the `path` thread will wake if it is not notified.
+    /// When the network monitoring thread will wake if it is not notified.
     path_wakes_at: Mono,
-    /// The targets whose cached addresses the latest lookup has not confirmed.
+    /// The targets that are probed at cached addresses because their latest DNS lookup failed.
     unconfirmed: BTreeMap<Name, HostPort>,
 
     workers: usize,
@@ -125,7 +127,7 @@ impl PoolState {
         true
     }
 
-    /// Returns whether the calling worker should wait briefly before it takes a due probe.
+    /// Returns whether the calling worker should wait briefly before it starts a due probe.
     ///
     /// If the only free worker takes a probe, it has to spawn a replacement. Waiting gives a busy
     /// worker the chance to finish first. At most one wait is granted per finished probe.
@@ -134,11 +136,11 @@ impl PoolState {
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// Returns the first of the next `count` ticks (at most two) for which no idle worker will wake
-    /// in time.
+    /// Looks at the next `count` scheduled probes (at most two), and returns the due time of the
+    /// first one for which no idle worker will wake in time.
     fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
-            // Each earlier tick occupies one of the workers that are awake by then.
+            // Each earlier probe will occupy one of the workers that are awake by this time.
             let awake = self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count();
             if awake <= earlier_ticks {
                 return Some(tick);
@@ -266,8 +268,8 @@ impl Prober {
                 return Some(job);
             }
             skip_reason = SkipReason::Stall;
-            // Keep a worker waiting for each of the next two ticks, so that one is still free while
-            // the other runs its probe.
+            // Keep a worker waiting for each of the next two scheduled probes, so that one is still
+            // free while the other runs its probe.
             let wakes_at = pool.first_uncovered_tick(2).unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
@@ -288,8 +290,8 @@ impl Prober {
         pool
     }
 
-    /// Ensures that another worker covers the next probe before the calling worker becomes busy or
-    /// exits.
+    /// Ensures that another worker will be available for the next probe before the calling worker
+    /// becomes busy or exits.
     fn hand_over(self: &Arc<Prober>, mut pool: MutexGuard<'_, PoolState>, now: Mono) {
         pool.idle_min = pool.idle_min.min(pool.idle.len());
         if pool.idle.is_empty() {
@@ -342,7 +344,8 @@ impl Prober {
         self.save_pending(pool);
     }
 
-    /// Retries the name lookups that have failed, and records which targets have stale addresses.
+    /// Retries the DNS lookups that have failed, and records which targets still rely on cached
+    /// addresses.
     ///
     /// Probes also retry lookups, but with a long interval it would take minutes to detect that
     /// lookups keep failing, or that they work again.
@@ -354,7 +357,7 @@ impl Prober {
         }
     }
 
-    /// Records whether `target` is being probed at addresses that lookups no longer confirm.
+    /// Records whether `target` is being probed at cached addresses because its DNS lookups fail.
     fn update_staleness(&self, pool: &mut PoolState, target: &Name, address: &HostPort) {
         if address.literal().is_some() {
             return;

@@ -1,4 +1,5 @@
-//! The `path` thread, which sends the reference pings and runs the timers of [`crate::probe::path`].
+//! The `path` thread, which pings the gateway and the ISP's router, and runs the timers of
+//! [`crate::probe::path`].
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use crate::probe::path::{HopPing, HopReply, Route};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, files};
 
-/// The file that preserves the route to the reference points across restarts.
+/// The file that preserves the hop counts of the gateway and the ISP's router across restarts.
 pub(super) struct RouteFile {
     path: PathBuf,
     pub saved: Option<Route>,
@@ -19,7 +20,7 @@ pub(super) struct RouteFile {
 impl RouteFile {
     pub fn load(dir: &Path) -> RouteFile {
         let path = dir.join("route.json");
-        // Without the file, the agent searches for its reference points again.
+        // If the file is missing or unusable, the agent searches for the routers again.
         let saved = files::load_state(&path, "a route").unwrap_or_default();
         RouteFile { path, saved }
     }
@@ -59,8 +60,8 @@ impl Prober {
         }
     }
 
-    /// Runs the work that is due, and returns the pings to send. The outcome of each must be passed
-    /// to [`Prober::handle_ping`].
+    /// Runs the network monitor's timers, and returns the router pings that are due. The outcome of
+    /// each must be passed to [`Prober::handle_ping`].
     pub(crate) fn advance_path(&self) -> Vec<HopPing> {
         let route = lock(&self.pool).path.route();
         lock(&self.route_file).update(route);

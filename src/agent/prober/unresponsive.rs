@@ -22,17 +22,19 @@ use crate::probe::schedule::{ConnectOutcome, Job};
 use crate::sys::clock;
 use crate::sys::files;
 
-/// Maximum size of the file of pending results.
+/// Maximum size of the file that stores probe results whose cause is still undecided.
 const FILE_BYTES_MAX: usize = 4 << 20;
 
-/// An on-disk copy of the pending results, so that they survive if the agent is killed.
+/// An on-disk copy of the probe results whose cause is still undecided, so that they survive if the
+/// agent is killed.
 pub(super) struct PendingFile {
     path: PathBuf,
     is_empty: bool,
 }
 
 impl PendingFile {
-    /// Moves results that were pending when the agent was killed into the spool, unclassified.
+    /// Recovers the results whose cause was still undecided when the agent was killed, and writes
+    /// them to the spool as they are.
     ///
     /// The file is discarded if the host has rebooted since, because it is not fsynced and may be
     /// outdated, and because its timestamps come from a different clock.
@@ -56,8 +58,8 @@ impl PendingFile {
 }
 
 impl Prober {
-    /// Saves the pending results if they have changed. If another worker is already saving, this
-    /// returns immediately and that worker picks up the change.
+    /// Saves the held-back probe results to disk if they have changed. If another worker is already
+    /// saving, this returns immediately and that worker picks up the change.
     pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
         while pool.path.held_changes != pool.saved_changes {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
@@ -116,7 +118,8 @@ impl Prober {
             if !pool.schedule.is_new(index) {
                 continue;
             }
-            // Held results of a removed or changed target can no longer be classified.
+            // If a target was removed or changed, the cause of its held-back failures can no longer
+            // be determined.
             for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
                 self.recorder.record_result(&job.target, sample, job.started);
             }
@@ -125,7 +128,8 @@ impl Prober {
         self.path_wake.notify();
     }
 
-    /// Passes new evidence to the path monitor, and acts on its conclusions.
+    /// Applies `update` to the monitor of the agent's network, and carries out the actions that the
+    /// monitor then requests.
     pub(super) fn update_path(&self, update: impl FnOnce(&mut PathMonitor<(Job, Sample)>, Mono)) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
@@ -152,7 +156,8 @@ impl Prober {
         }
         if pool.path.summary() != pool.notified_path {
             pool.notified_path = pool.path.summary();
-            // Wake the senders, so that they query their managers or report the new state.
+            // Wake the threads that send to managers, so that they test their connections or report
+            // the network's new state.
             self.recorder.spool.bell.notify();
         }
         let has_unsaved = pool.path.held_changes != pool.saved_changes;
@@ -194,7 +199,7 @@ impl Prober {
     }
 }
 
-/// Returns whether the results of a target reveal anything about the network.
+/// Returns whether probing `target` can show that the agent's own network is up or down.
 fn is_evidence(target: &Target) -> bool {
     !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
@@ -231,8 +236,8 @@ fn wall_at(at: Mono) -> Wall {
     clock::wall().before(clock::mono().since(at))
 }
 
-/// Reports the outcome of the connection attempt to the schedule. If the outcome reveals a
-/// connection rate limit, a hint is added to the failure.
+/// Tells the schedule whether a probe's connection was accepted. If that reveals a connection rate
+/// limit, a hint is added to the probe's failure.
 pub(super) fn record_connect_outcome(
     pool: &mut PoolState,
     job: &Job,

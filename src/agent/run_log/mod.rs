@@ -13,12 +13,13 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::InFlight;
 
-/// Maximum number of runs to remember, which takes about 70 KB. A manager remembers the same number
-/// of deleted runs. The shortest runs are forgotten first.
+/// Maximum number of agent runs to remember; that many take about 70 KB. A manager remembers the
+/// same number of deleted runs. The shortest runs are forgotten first.
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);
-/// Maximum number of in-flight ranges to remember per run: two for each manager.
+/// Maximum number of sent but unacknowledged record ranges to remember per run: two for each
+/// manager.
 const IN_FLIGHT_MAX: usize = 16;
 
 /// One run of the agent, from process start to exit.
@@ -31,7 +32,8 @@ pub struct Run {
     pub last: u64,
     /// Ranges that this process has sent and that are not acknowledged yet.
     under_way: Vec<InFlight>,
-    /// Ranges that were in flight when an earlier process exited.
+    /// Record ranges that an earlier process had sent, and that were still unacknowledged when it
+    /// exited.
     left_over: Vec<InFlight>,
 }
 
@@ -89,13 +91,13 @@ impl RunLog {
         is_due
     }
 
-    /// Records that saving failed, so that the next attempt is due immediately.
+    /// Records that saving the list of runs failed, so that it is retried immediately.
     pub fn mark_unsaved(&mut self) {
         self.is_dirty = true;
         self.save_at = Mono(0);
     }
 
-    /// Replaces the in-flight ranges of a run.
+    /// Replaces the list of a run's record ranges that have been sent but not acknowledged.
     pub fn set_in_flight(&mut self, epoch: Epoch, under_way: Vec<InFlight>) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
             run.under_way = under_way;
@@ -117,7 +119,8 @@ impl RunLog {
 }
 
 impl Run {
-    /// Returns the in-flight ranges of this process, followed by those of earlier ones.
+    /// Returns the sent but unacknowledged record ranges of this process, followed by those of
+    /// earlier processes.
     fn all_in_flight(&self) -> Vec<InFlight> {
         let mut all = self.under_way.clone();
         all.extend(self.left_over.iter().filter(|range| !self.under_way.contains(range)));

@@ -42,8 +42,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
 /// Maximum delay between writing a record and starting its sync.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
-/// Default for the longer sync delay of successful results. Each sync writes about 8 KiB, which
-/// wears out flash storage.
+/// Default for how long a successful probe result may wait to be fsynced. It is longer than for
+/// other records, because each sync writes about 8 KiB and wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
 /// The number of unsynced bytes at which [`SYNC_EVERY`] also applies to successful results.
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
@@ -73,7 +73,8 @@ pub struct Spool {
     appender: Mutex<Appender>,
     runs: Mutex<RunLog>,
     room: Mutex<SpaceLimits>,
-    /// Notifies the senders of new records, and of anything else that the agent has to send.
+    /// Wakes the threads that send to managers, when there are new records or other messages to
+    /// send.
     pub bell: Arc<Notifier>,
     /// The data directory.
     pub data: PathBuf,
@@ -86,8 +87,8 @@ pub struct Spool {
     threads: Mutex<tests::Threads>,
 }
 
-/// A run, or the part of a run between two forks, with its ordinal number and the records that can
-/// be sent.
+/// The records of one agent run, or of one section of a run that was split after a snapshot
+/// restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunPart {
     pub order: u64,
@@ -246,7 +247,8 @@ impl Spool {
         lock(&self.queue).dropped
     }
 
-    /// Sets the ranges of `epoch` that are in flight to managers, which must not be summarised.
+    /// Sets which records of `epoch` have been sent to managers but not acknowledged. Compaction
+    /// must leave those records unchanged.
     pub fn set_in_flight(&self, epoch: Epoch, under_way: Vec<InFlight>) {
         lock(&self.runs).set_in_flight(epoch, under_way);
     }

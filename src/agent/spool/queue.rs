@@ -46,8 +46,8 @@ pub struct Queue {
     retry_at: Mono,
     /// The error from the last attempt to save the list of runs, if it failed.
     pub unsaved: Option<String>,
-    /// The most recent records, if they were dropped because the queue is full, and the time of the
-    /// first dropped record.
+    /// The range of the newest records if they were dropped because the queue is full, and the time
+    /// at which the first of them was dropped.
     overflow: Option<(SeqSpan, Wall)>,
     /// The number of records dropped since the start.
     pub dropped: u64,

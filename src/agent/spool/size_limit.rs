@@ -23,17 +23,19 @@ use crate::sys::journal::{
 };
 use crate::sys::log;
 
-/// The number of segments that make up the limit, within the size bounds below. A summary has
-/// statistics for each target, so longer segments compact better.
+/// The target number of segment files in a full spool, subject to the segment size bounds below.
+/// Longer segments compact better, because each summary has statistics for every target.
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// The number of reserves. Each run that ends on a full disk uses up one.
+/// The number of reserves: files that are preallocated to hold a summary of new records when the
+/// disk is full. Each run that ends on a full disk uses up one.
 const RESERVES: usize = 4;
-/// Maximum size of a reserve. Up to this limit, a reserve is a quarter of the size of a segment.
+/// Maximum size of a preallocated reserve file. Up to this limit, a reserve is a quarter of the
+/// size of a segment.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
-/// Minimum delay between writes to a reserve. To reduce wear on flash storage, the delay is also at
-/// least one second per 2 KB written.
+/// Minimum delay between writes to a preallocated reserve file. To reduce wear on flash storage,
+/// the delay is also at least one second per 2 KB written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
 /// The size up to which a summary file is extended with further summaries. Merging saves space
 /// because every file occupies whole blocks.
@@ -41,23 +43,25 @@ const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records on a full disk, because other programs may take
 /// the freed space.
 const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
-/// Terminates the text in a reserve. It makes readers skip the rest of the partly overwritten line.
+/// The marker written after the text in a reserve file. It makes readers skip the rest of the
+/// partly overwritten line.
 const END: &str = "{\"base\":";
 
-/// The spool's size limits and reserves.
+/// The spool's size limits, and its preallocated files for use on a full disk.
 pub(super) struct SpaceLimits {
     data: PathBuf,
     /// Maximum size of all segments, in bytes.
     limit: u64,
     /// The size at which a segment is closed.
     pub segment_bytes: u64,
-    /// The reserve that this run writes to, or `None` if it has not needed one yet.
+    /// The preallocated file that this run writes to while the disk is full, or `None` if it has
+    /// not needed one yet.
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
-    /// The end of the grace period, during which old records are kept even if there is no reserve.
-    /// A restart resets `next_sacrifice`, so a crash loop would otherwise delete one segment per
-    /// start.
+    /// Until this time, old records are kept on a full disk even if no preallocated reserve file is
+    /// available. A restart resets `next_sacrifice`, so a crash loop would otherwise delete one
+    /// segment per start.
     grace_until: Mono,
 }
 
@@ -65,9 +69,9 @@ fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
     (1..=RESERVES).map(|number| data.join(format!("reserve.{number}")))
 }
 
-/// Converts reserves into segments if they hold the only copy of an earlier run's records, and
-/// erases the other used reserves. Returns whether a segment was added, in which case `index` is
-/// out of date.
+/// Recovers the records that earlier runs wrote to preallocated reserve files on a full disk. A
+/// reserve becomes a segment if it holds the only copy of its records, and is otherwise erased.
+/// Returns whether a segment was added, in which case `index` is out of date.
 pub(super) fn recover(data: &Path, index: &Index) -> bool {
     let mut recovered = false;
     for path in reserves(data) {
@@ -81,7 +85,8 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
     recovered
 }
 
-/// Returns a reserve's header if the reserve has records beyond the last segment of its run.
+/// Returns the header of the reserve file at `path` if the file holds records that are newer than
+/// its run's last segment.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
@@ -89,7 +94,7 @@ fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     (end.last > last_stored).then_some(base)
 }
 
-/// Returns whether a reserve exists and contains no records.
+/// Returns whether the preallocated reserve file at `path` exists and contains no records.
 fn is_blank(path: &Path) -> bool {
     files::read_bounded(path, 2 * RESERVE_BYTES_MAX)
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
@@ -126,7 +131,7 @@ impl SpaceLimits {
         }
     }
 
-    /// Creates as many of the missing reserves as there is space for.
+    /// Preallocates any missing reserve files, as far as disk space allows.
     pub fn create_reserves(&self) {
         // Earlier versions used a single reserve with this name.
         let _ = files::remove(&self.data.join("reserve"));
@@ -139,8 +144,8 @@ impl SpaceLimits {
         }
     }
 
-    /// Overwrites this run's reserve with `text`. Returns false if there is no usable reserve, or
-    /// if it is too small.
+    /// Overwrites this run's preallocated reserve file with `text`. Returns false if there is no
+    /// usable file, or if it is too small.
     fn write(&mut self, text: &str) -> bool {
         if !self.own_reserve.as_deref().is_some_and(files::exists) {
             self.own_reserve = reserves(&self.data).find(|path| is_blank(path));
@@ -157,8 +162,8 @@ fn log_error(error: &Error) {
 }
 
 impl Spool {
-    /// Saves the queued records as far as a full disk allows. `durable` is the end of the records
-    /// on disk.
+    /// Saves as much of the in-memory queue as possible while the disk is full. `durable` is the
+    /// position of the last record on disk.
     pub(super) fn handle_full_disk(&self, durable: &SegmentHeader) {
         let mut room = lock(&self.room);
         let now = clock::mono();
@@ -176,11 +181,11 @@ impl Spool {
         }
     }
 
-    /// Writes a summary of the queue to the reserve. If the queue is more than half full, the
-    /// summary also replaces the queued records.
+    /// Writes a summary of the queued records to the preallocated reserve file. If the queue is
+    /// more than half full, the summary also replaces the queued records.
     ///
-    /// Returns whether both the reserve and the queue have space left. During the run's grace
-    /// period, a missing reserve is treated as having space.
+    /// Returns whether both the file and the queue have space left. During the grace period after
+    /// startup, a missing file is treated as having space.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -235,9 +240,10 @@ impl Spool {
         lock(&self.index).record_merge(&before.path, segment, joined.len())
     }
 
-    /// Takes one step towards `limit`, and returns whether another step may be needed.
+    /// Frees some space if the spool exceeds `limit`, and returns whether another call may be
+    /// needed.
     ///
-    /// A step summarises the oldest uncompacted segment or, if there is none, drops the oldest
+    /// Each call summarises the oldest uncompacted segment or, if there is none, drops the oldest
     /// segment. The segment that is being written is left alone.
     fn free_space(&self, durable: u64, limit: u64) -> Result<bool> {
         let mut index = lock(&self.index);
@@ -280,7 +286,7 @@ impl Spool {
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
         boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
-        // Don't keep the results around isolated failures, because they take space.
+        // To save space, don't preserve the exact times at which isolated failures ended.
         let text = compact(segment, &boundaries, 0);
         if let Some(text) = &text {
             if self.merge_summary(segment, text).unwrap_or(false) {

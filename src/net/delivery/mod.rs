@@ -50,7 +50,7 @@ impl Attempt {
 }
 
 impl From<Notification> for Attempt {
-    /// Addresses a message to all recipients, as the start of a new thread.
+    /// Creates an attempt to send `message` to all recipients, as the start of a new e-mail thread.
     fn from(message: Notification) -> Attempt {
         Attempt { message, replies_to: Vec::new(), only_to: None }
     }

@@ -74,8 +74,9 @@ impl<'a> Route<'a> {
         outcome.map_err(|error| self.explain(&error))
     }
 
-    /// Adapts an error message: redacts the proxy if its URL comes from a variable, or suggests
-    /// using a proxy if the environment specifies one.
+    /// Rewrites a connection error for display. It hides the proxy's URL if that came from an
+    /// environment variable, and suggests the `proxy` setting if the environment specifies a proxy
+    /// that isn't used.
     fn explain(&self, message: &str) -> String {
         if let Some((_, url)) = &self.proxy {
             return url.conceal(message, self.environment);

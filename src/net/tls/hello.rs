@@ -32,12 +32,12 @@ const RENEGOTIATION_INFO: usize = 0xff01;
 /// The set of cipher suites and groups that a ClientHello offers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Offer {
-    /// Only the ciphers and groups with which this client can complete a handshake.
+    /// Offers only the ciphers and groups with which this client can complete a handshake.
     #[default]
     Usable,
-    /// Also the ciphers and groups that this client can't use. A server that refused the usable
-    /// ones then picks another, which shows that the server works and, before TLS 1.3, reveals its
-    /// certificate.
+    /// Offers nearly all ciphers and groups, including those that this client can't use. A server
+    /// that rejected the usable ones can then pick another, which shows that it works and, before
+    /// TLS 1.3, reveals its certificate.
     Full,
 }
 
@@ -65,7 +65,7 @@ const CIPHERS: [(u16, &str, Option<Cipher>); 17] = [
 /// The additional cipher suites of [`Offer::Full`], by number in the IANA registry. Anonymous
 /// suites are left out, because a server that has lost its certificate could choose them.
 const RARE_CIPHERS: &[&[u16]] = &[
-    // TLS 1.3 with AES-CCM.
+    // Cipher suites for TLS 1.3 with AES-CCM.
     &[0x1304, 0x1305],
     // ECDHE and RSA with AES-CBC and SHA-2.
     &[0xc023, 0xc024, 0xc027, 0xc028, 0x003c, 0x003d],
@@ -73,14 +73,14 @@ const RARE_CIPHERS: &[&[u16]] = &[
     &[0x009e, 0x009f, 0xccaa, 0x0067, 0x006b, 0x0033, 0x0039],
     // DHE-DSS with AES.
     &[0x00a2, 0x00a3, 0x0040, 0x006a, 0x0032, 0x0038],
-    // AES-CCM.
+    // Cipher suites that use AES-CCM.
     &[
         0xc0ac, 0xc0ad, 0xc0ae, 0xc0af, 0xc09c, 0xc09d, 0xc09e, 0xc09f, 0xc0a0, 0xc0a1, 0xc0a2,
         0xc0a3,
     ],
-    // ARIA.
+    // Cipher suites that use ARIA.
     &[0xc05c, 0xc05d, 0xc060, 0xc061, 0xc050, 0xc051, 0xc052, 0xc053],
-    // Camellia.
+    // Cipher suites that use Camellia.
     &[
         0xc072, 0xc073, 0xc076, 0xc077, 0x0041, 0x0084, 0x0045, 0x0088, 0x00ba, 0x00c0, 0x00be,
         0x00c4,
@@ -88,19 +88,20 @@ const RARE_CIPHERS: &[&[u16]] = &[
     &[0xc07a, 0xc07b, 0xc086, 0xc087, 0xc08a, 0xc08b],
     // Pre-shared keys with AES.
     &[0x00a8, 0x00a9, 0x008c, 0x00ae, 0xc035, 0xc037],
-    // 3DES, SEED and RC4.
+    // Cipher suites that use 3DES, SEED or RC4.
     &[0xc008, 0xc012, 0x0016, 0x0013, 0x000a, 0x0096, 0xc007, 0xc011, 0x0005, 0x0004],
 ];
 
 const GROUPS: [u16; 3] = [X25519 as u16, SECP256R1 as u16, SECP384R1 as u16];
-/// P-521, X448, secp256k1, the Brainpool curves, finite fields (RFC 7919) and hybrids with ML-KEM.
+/// Key exchange groups that this client doesn't implement: P-521, X448, secp256k1, the Brainpool
+/// curves, finite fields (RFC 7919) and hybrids with ML-KEM.
 const UNUSABLE_GROUPS: [u16; 17] =
     [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
 
 /// Signature schemes that use Ed448 or SHA-1. This client can't verify them, which matters only if
 /// [`Client::wants_proof`] is set.
 const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
-/// DSA, ECDSA on the Brainpool curves, and ML-DSA.
+/// Rarely used signature schemes: DSA, ECDSA on the Brainpool curves, and ML-DSA.
 const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];
 
 /// The settings and random values for one handshake.

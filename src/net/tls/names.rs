@@ -11,7 +11,7 @@ const DIRECTORY_NAME: u8 = 0xa4;
 
 const MAIL_ATTRIBUTE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 1];
 
-// ASN.1 string tags. Values of other types are compared byte for byte.
+// The ASN.1 tags of string types. Values with any other tag are compared byte for byte.
 const TEXTS: [u8; 5] = [12, 19, 20, 22, 26];
 const WIDE_TEXT: u8 = 30;
 

@@ -76,8 +76,8 @@ impl fmt::Display for Refusal {
 
 impl Error for Refusal {}
 
-/// Returns whether the server rejected the handshake, in which case a wider [`Offer`] might
-/// succeed.
+/// Returns whether the server rejected the handshake, in which case an [`Offer`] with more cipher
+/// suites might succeed.
 pub(crate) fn is_refusal(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|payload| payload.is::<Refusal>())
 }
@@ -85,13 +85,14 @@ pub(crate) fn is_refusal(error: &io::Error) -> bool {
 /// The client's state when a handshake failed.
 pub(super) struct FailedHandshake {
     pub offer: Offer,
-    /// Whether the hello had no server name, and the server did not answer it.
+    /// Whether the server failed to answer a ClientHello that had no server name (SNI), and so may
+    /// require one.
     pub may_need_name: bool,
     pub withheld_certificate: bool,
 }
 
 impl FailedHandshake {
-    /// Adjusts the error's kind and message according to the state of the handshake.
+    /// Turns a handshake error into a more specific one, based on how far the handshake got.
     pub fn explain(&self, error: io::Error) -> io::Error {
         let alert = Alert::from_error(&error);
         // Some servers, such as those on Windows, close the connection instead of sending an alert.

@@ -24,7 +24,7 @@ use crate::sys::threads::lock;
 pub(crate) use tracker::Call;
 use tracker::{Moment, SavedState, Tracker};
 
-/// The heartbeats that this process receives.
+/// The state of all heartbeat targets whose HTTP requests this process receives.
 pub(crate) struct Inbox {
     /// The directory of the state files, which are named after the hashes of the secrets.
     dir: PathBuf,
@@ -34,7 +34,8 @@ pub(crate) struct Inbox {
 
 #[derive(Default)]
 struct Table {
-    /// The heartbeats by the hash of their secret, which, unlike the name, survives a rename.
+    /// The heartbeats, keyed by the hash of their secret. Unlike the name, the secret survives a
+    /// rename.
     entries: BTreeMap<SecretHash, Entry>,
     /// How far the host's uptime is ahead of the monotonic clock. The difference grows while the
     /// host is suspended.
@@ -51,7 +52,7 @@ struct Entry {
     is_saving: bool,
 }
 
-/// The result of receiving a call whose secret matches a heartbeat.
+/// The result of a heartbeat request whose secret matches a target.
 pub(crate) struct Receipt {
     pub target: Name,
     /// Whether the target's result has changed, and should be recorded right away.
@@ -77,7 +78,7 @@ impl Inbox {
         Inbox { dir, has_listener: AtomicBool::new(false), table: Mutex::default() }
     }
 
-    /// Sets whether this process accepts HTTP requests. If it doesn't, a missed call is not an
+    /// Sets whether this process accepts HTTP requests. If it doesn't, a missed heartbeat is not an
     /// outage.
     pub fn set_has_listener(&self, has_listener: bool) {
         self.has_listener.store(has_listener, Ordering::Relaxed);
@@ -116,7 +117,8 @@ impl Inbox {
         }
     }
 
-    /// Passes a call to its heartbeat. Returns `None` if no heartbeat has this secret.
+    /// Passes a job's request to the heartbeat with this secret. Returns `None` if there is no such
+    /// heartbeat.
     pub fn receive(&self, hash: SecretHash, call: Call) -> Option<Receipt> {
         let mut table = lock(&self.table);
         let now = table.now();
@@ -125,8 +127,8 @@ impl Inbox {
         Some(Receipt { target: entry.target.clone(), has_news: entry.tracker.has_news() })
     }
 
-    /// Returns the time until a heartbeat should next be polled, or `None` if only a call can
-    /// change its state.
+    /// Returns the time until a heartbeat should next be polled, or `None` if only a request from
+    /// the job can change its state.
     pub fn next_change_in(&self, hash: SecretHash) -> Option<Duration> {
         let mut table = lock(&self.table);
         let now = table.now();
@@ -202,7 +204,8 @@ impl Inbox {
     }
 }
 
-/// Returns the current state of a heartbeat as a result. Its duration is always zero.
+/// Returns a heartbeat's current state in the form of a probe result, whose duration is always
+/// zero.
 pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
     let failure = request.heartbeats.poll(heartbeat);
     // A timeout with a nonzero `tries` would suggest that the agent has lost its network.

@@ -87,7 +87,7 @@ pub(crate) fn probe_once(
     Ok(result)
 }
 
-/// Returns the result of a check that can't run.
+/// Returns the probe result for an HTTP check that is disabled for the given reason.
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
     sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
@@ -96,7 +96,7 @@ fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     sample
 }
 
-/// The requests of one probe.
+/// The state of one probe's sequence of HTTP requests, including redirects.
 struct Chain<'a> {
     request: ProbeRequest<'a>,
     check: &'a HttpCheck,
@@ -207,7 +207,8 @@ impl Chain<'_> {
             FailureKind::Local if self.is_forbidden(&hop.address) => {
                 self.navigation.stop_at(Obstacle::Forbidden, failure)
             }
-            // Earlier requests used up the time, so neither this host nor a name server is to blame.
+            // Earlier requests used up the probe's time, so report a timeout rather than a local or
+            // DNS failure.
             _ if now >= self.deadline => {
                 let text = format!("the timeout of {} ran out", format_duration(target.timeout));
                 Err(self.navigation.explain(Failure { why: FailureKind::Timeout, text }))

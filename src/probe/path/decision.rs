@@ -5,10 +5,10 @@ use crate::model::PathEvidence;
 /// The smallest number of addresses or networks that are unlikely to fail together by chance.
 pub(super) const WIDESPREAD_MIN: usize = 3;
 
-/// The state of a reference point since the probe started.
+/// Whether the gateway or the ISP's router has replied to pings since the probe started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reference {
-    /// The agent has no such reference point.
+    /// The agent has not found this router, and so can't ping it.
     Missing,
     /// The router has not replied yet, but has missed fewer than three pings.
     Awaited,
@@ -17,12 +17,13 @@ pub(super) enum Reference {
     Silent,
 }
 
-/// A number of distinct addresses or networks.
+/// Counts of the distinct addresses or networks that have stopped responding, or may still respond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number that have stopped responding since the last response from any of them.
+    /// The number of addresses or networks that have stopped responding since any of them last
+    /// responded.
     pub silent: usize,
-    /// The number from which a response may still arrive.
+    /// The number of addresses or networks from which a response may still arrive.
     pub awaited: usize,
 }
 
@@ -33,16 +34,18 @@ pub(super) struct Evidence {
     pub is_public: bool,
     /// Whether a public address has responded.
     pub has_public_answer: bool,
-    /// Whether any other host has responded, including the reference points.
+    /// Whether any other host has responded, including the gateway and the ISP's router.
     pub has_lan_answer: bool,
     pub gateway: Reference,
-    /// The first router beyond the gateway that has a public or carrier-NAT address.
+    /// The state of the ISP's router: the first one beyond the gateway that has a public or
+    /// carrier-NAT address.
     pub outer: Reference,
-    /// The tally of private and public addresses together. Its silent count is zero unless a
-    /// private address is silent.
+    /// Counts of all unresponsive addresses, private and public. The `silent` count is zero unless
+    /// at least one private address has stopped responding.
     pub addresses: Tally,
     pub public_addresses: Tally,
-    /// The tally of the public addresses' networks, which are /16 for IPv4 and /32 for IPv6.
+    /// Counts of the unresponsive public networks, where a network is a /16 for IPv4 and a /32 for
+    /// IPv6.
     pub public_networks: Tally,
 }
 
@@ -105,7 +108,8 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
                 Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
             };
         }
-        // The outer router may be on the premises, with the fault beyond it.
+        // The router that replies may be on the customer's premises, so the internet connection
+        // could still be down beyond it.
         Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
         Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
     };

@@ -14,22 +14,26 @@ use super::{
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
-/// The longest time for which a result is held. Missing three pings takes about half as long.
+/// The longest time for which a probe result is held back while its cause is unknown. Detecting a
+/// silent router (three missed pings) takes about half as long.
 const HOLD_MAX: Duration = Duration::from_secs(60);
-/// The number of held results at which the monitor stops waiting for more evidence.
+/// Maximum number of held-back probe results. At this limit, the monitor decides their causes
+/// without waiting for more evidence.
 const HELD_MAX: usize = 4096;
-/// The number of consecutive failures that must be attributed to a target before its further
-/// failures are no longer held.
+/// After this many consecutive failures have been blamed on a target, its further failures are
+/// recorded without delay.
 const CONFIRMED_AFTER: u32 = 2;
 
-/// A result that has no verdict yet, or that waits behind an earlier result of its target.
+/// A probe result that is held back, either because its cause is unknown or because an earlier
+/// result of the same target is still held.
 #[derive(Debug)]
 pub(super) struct Held<T> {
     result: T,
     response: Response,
     scope: AddressScope,
     started: Mono,
-    /// The interruption during which the probe started. Of two, this is the one that ended last.
+    /// The brief network outage during which the probe started, if any. If there were two, this is
+    /// the one that ended last.
     interruption: Option<Interruption>,
     /// The number of later results that were queued behind this one when the target was last
     /// rechecked.
@@ -43,7 +47,7 @@ impl<T> Held<T> {
 }
 
 impl<T> PathMonitor<T> {
-    /// Returns the held results.
+    /// Returns the probe results that are held back until their cause is known.
     pub fn held(&self) -> impl Iterator<Item = &T> {
         self.held.values().flatten().map(|held| &held.result)
     }
@@ -57,8 +61,8 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the start of the earliest held probe that went to `scope` or beyond, was unanswered,
-    /// and started after `after`.
+    /// Returns the start time of the earliest held-back, unanswered probe that started after
+    /// `after`. Only probes of addresses in `scope` or farther away are considered.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -90,8 +94,8 @@ impl<T> PathMonitor<T> {
         self.newly_held.push(target);
     }
 
-    /// Returns whether a result is excused by a network fault, or `None` if more evidence is
-    /// needed.
+    /// Returns whether the agent's own network caused a probe to fail, or `None` if more evidence
+    /// is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.response != Response::Unanswered || held.scope == AddressScope::Own {
             return Some(false);
@@ -115,8 +119,8 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Releases the held results that now have a verdict, and requests evidence for newly held
-    /// results.
+    /// Records the held-back results whose cause is now known, and requests extra probes to find
+    /// the cause of newly held ones.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
@@ -149,8 +153,8 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Returns whether a failure is excused by a network fault, or `None` if it must still be held.
-    /// `later` contains the target's subsequent results.
+    /// Returns whether the agent's own network caused a failure, or `None` if that is still
+    /// unknown. `later` contains the target's subsequent results.
     fn judge(
         &mut self,
         target: usize,
@@ -181,7 +185,8 @@ impl<T> PathMonitor<T> {
             }
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
             None => {
-                // A probe that was still running during the interruption needs its own recheck.
+                // A later probe that overlapped the network outage proves nothing either, so probe
+                // the target once more.
                 if held.rechecked_at != Some(later.len()) {
                     held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));
@@ -196,7 +201,7 @@ impl<T> PathMonitor<T> {
         decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
     }
 
-    /// Returns whether a failure is excused by a network fault, without waiting for more evidence.
+    /// Decides whether the agent's own network caused a failure, without waiting for more evidence.
     fn force_verdict(&mut self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         let mut evidence =
             without_awaited_hosts(self.evidence(held.scope, held.started, censuses, now));
@@ -215,7 +220,8 @@ impl<T> PathMonitor<T> {
         false
     }
 
-    /// Returns the latest interruptions of the LAN and the line, if they may have caused a failure.
+    /// Returns the latest brief outages of the LAN and of the internet connection, if they may have
+    /// caused the failure in `held`.
     fn interruptions_at(&self, held: &Held<T>) -> impl Iterator<Item = Interruption> + use<T> {
         let started = held.started;
         let candidates =
@@ -224,8 +230,7 @@ impl<T> PathMonitor<T> {
             .filter(move |candidate| (candidate.fault.since..candidate.until).contains(&started))
     }
 
-    /// Reports an interruption as a fault that has already ended, unless it has been reported
-    /// before.
+    /// Reports a brief network outage that has already ended, unless it has been reported before.
     fn report_interruption(&mut self, interruption: Interruption) {
         let part = if interruption.is_lan { &mut self.lan } else { &mut self.line };
         if interruption.until <= part.reported_until {

@@ -31,8 +31,8 @@ use reference::{Purpose, ReferencePoints};
 const PATIENCE: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations, whose cost is proportional to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// The time between evaluations while results are held, and the minimum time between manager
-/// queries.
+/// How often the network's state is evaluated while probe results are held back. It is also the
+/// minimum time between test requests to managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the agent refrains from guessing that its internet connection is down after a manager
 /// has overruled such a guess.
@@ -40,7 +40,7 @@ const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// The interval at which an ongoing fault is recorded again. It must be less than the one hour of
 /// history that a manager reads before a report's window.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
-/// The number of missed pings after which other hosts are probed to test the path.
+/// After a router has missed this many pings, other hosts are probed early to test the network.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
 
 /// A failure of the LAN or the internet connection.
@@ -50,13 +50,15 @@ pub(crate) struct Fault {
     pub evidence: PathEvidence,
 }
 
-/// The conclusions about the path. This is [`crate::model::PathState`] on the monotonic clock.
+/// The monitor's conclusions about the LAN and the internet connection. This is
+/// [`crate::model::PathState`] with monotonic times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub is_guessing: bool,
-    /// Whether these findings withdraw a guess that a manager has overruled.
+    /// Whether the agent is withdrawing its guess that the internet connection is down, because a
+    /// manager has overruled it.
     pub is_overruled: bool,
 }
 
@@ -67,27 +69,29 @@ impl Findings {
     }
 }
 
-/// The state that must be sent to managers as soon as it changes.
+/// The state of the agent's network, which must be sent to managers as soon as it changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct PathSummary {
     pub findings: Findings,
-    /// Whether the state of the path has been established since the agent started.
+    /// Whether the agent has determined the state of its network since it started.
     pub is_known: bool,
-    /// A counter that is incremented whenever the agent should query its managers to test the path.
+    /// A counter that is incremented whenever the agent should send its managers a request to test
+    /// the network.
     pub queries: u64,
 }
 
-/// Work that the monitor's owner must carry out, in order.
+/// An action that the network monitor asks its caller to perform. Actions must be performed in
+/// order.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action<T> {
     /// Store a result. `is_excused` is set if the LAN or the internet connection caused the
     /// failure.
     Record { result: T, is_excused: bool },
-    /// Probe this target soon, because its response would show that the path works.
+    /// Probe this target soon, because a response from it would show that the network works.
     ProbeWitness(usize),
     /// Probe this target again now.
     Recheck(usize),
-    /// Store the changed findings.
+    /// Record that the state of the LAN or the internet connection has changed.
     Report(Findings),
 }
 
@@ -102,8 +106,8 @@ pub(crate) struct Observation {
     pub started: Mono,
 }
 
-/// A period in which the LAN or the internet connection appeared to be down, but too briefly for a
-/// verdict.
+/// A period in which the LAN or the internet connection appeared to be down, but which ended before
+/// that could be confirmed.
 #[derive(Debug, Clone, Copy)]
 struct Interruption {
     fault: Fault,
@@ -114,7 +118,7 @@ struct Interruption {
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// The start time of the latest request whose response proved that this part works.
+    /// The start time of the latest request whose response proved that this network segment works.
     answered: Option<Mono>,
     fault: Option<Fault>,
     /// The fault that will be declared unless a response arrives.
@@ -122,19 +126,21 @@ struct Part {
     /// When the latest fault ended.
     recovered: Mono,
     interruption: Option<Interruption>,
-    /// The end of the latest interruption that has been reported.
+    /// The end time of the latest brief outage that has been reported.
     reported_until: Mono,
     /// Whether other hosts should be probed at the next evaluation.
     wants_witnesses: bool,
 }
 
-/// The response counts for all peers, and for the public peers only.
+/// Counts of responding and unresponsive hosts: one set for all hosts, and one for public addresses
+/// only.
 struct Censuses {
     all: Census,
     public: Census,
 }
 
-/// Watches the path from an agent to its targets. `T` is a probe result.
+/// Monitors the agent's LAN and internet connection, to tell their failures from those of targets.
+/// `T` is a probe result.
 #[derive(Debug)]
 pub(crate) struct PathMonitor<T> {
     /// The addresses that may be pinged.
@@ -147,9 +153,9 @@ pub(crate) struct PathMonitor<T> {
     /// The results that have not been recorded yet, by target, oldest first.
     held: BTreeMap<usize, VecDeque<Held<T>>>,
     held_count: usize,
-    /// A counter that is incremented whenever the held results change.
+    /// A counter that is incremented whenever the set of held-back probe results changes.
     pub held_changes: u64,
-    /// The targets that have had a result held since the last evaluation.
+    /// The targets for which a probe result has been held back since the last evaluation.
     newly_held: Vec<usize>,
     /// The index of the target that failed last.
     last_failed: usize,
@@ -158,7 +164,8 @@ pub(crate) struct PathMonitor<T> {
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// When the next manager query may be made, and whether one is waiting for that time.
+    /// The earliest time for the next test request to managers, and whether such a request is
+    /// waiting.
     query_at: Mono,
     wants_query: bool,
     /// When the next evaluation is due, and the earliest time at which it may run.
@@ -173,7 +180,8 @@ impl<T> Default for PathMonitor<T> {
 }
 
 impl<T> PathMonitor<T> {
-    /// Creates a monitor without targets. `saved` is the route of the previous run.
+    /// Creates a monitor without targets. `saved` holds the router positions that were found before
+    /// the agent restarted.
     pub fn new(
         reach: AddressFilter,
         is_own_address: fn(IpAddr) -> bool,
@@ -206,7 +214,7 @@ impl<T> PathMonitor<T> {
         self.summary
     }
 
-    /// Returns the route that should be saved for the next run.
+    /// Returns the positions of the gateway and the ISP's router, to be saved across restarts.
     pub fn route(&self) -> Option<Route> {
         self.references.route
     }
@@ -215,8 +223,8 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the state of the target at `index`, and returns its held results. `is_evidence` must
-    /// be set if the index now has a target whose results reveal anything about the network.
+    /// Resets the state of the target at `index`, and returns its held-back results. Set
+    /// `is_evidence` if probing the target now at that index can show whether the network works.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -226,7 +234,7 @@ impl<T> PathMonitor<T> {
         self.take_held(index)
     }
 
-    /// Adapts the rate of reference pings to the shortest interval of any target.
+    /// Sets how often the routers are pinged, based on the shortest probe interval of any target.
     pub fn set_shortest_interval(&mut self, interval: Duration) {
         self.references.set_shortest_interval(interval);
     }
@@ -320,7 +328,7 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Returns the reference pings that are due. The outcome of each must be passed to
+    /// Returns the router pings that are due. The outcome of each must be passed to
     /// [`PathMonitor::record_ping`].
     pub fn take_pings(&mut self, now: Mono) -> Vec<HopPing> {
         if self.references.next_at().is_none_or(|due| due > now) {
@@ -337,8 +345,8 @@ impl<T> PathMonitor<T> {
         }
         match ping.purpose {
             Purpose::Outer if has_replied => {
-                // A fault that was inferred from the peers lies beyond this router, so its reply
-                // doesn't end the fault.
+                // If the outage was inferred from unresponsive hosts, it lies beyond this router,
+                // so a reply from the router doesn't end it.
                 let fault = self.line.fault.or(self.line.suspected);
                 if fault.is_some_and(|fault| is_measured(fault.evidence)) {
                     self.end_fault(AddressScope::Public, ping.sent, now);
@@ -366,7 +374,7 @@ impl<T> PathMonitor<T> {
         [evaluation, query, self.repeat_at, self.references.next_at()].into_iter().flatten().min()
     }
 
-    /// Evaluates the evidence if an evaluation is due.
+    /// Re-evaluates the state of the LAN and the internet connection, if an evaluation is due.
     pub fn advance(&mut self, now: Mono) {
         if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
             self.evaluate(now);
@@ -423,7 +431,7 @@ impl<T> PathMonitor<T> {
             self.references.outer.count_from(now);
             self.line.suspected = None;
         }
-        // This also prompts the agent to reconnect to its managers.
+        // Testing the managers' connections also makes the agent reconnect to them without delay.
         self.wants_query = true;
         self.report_findings(self.summary.findings.is_guessing);
     }
@@ -458,8 +466,8 @@ impl<T> PathMonitor<T> {
     fn evaluate(&mut self, now: Mono) {
         self.choose_destination();
         for scope in [AddressScope::Private, AddressScope::Public] {
-            // If all targets behind a fault have been removed, no response can end it, so end it
-            // here.
+            // If every target affected by an outage has been removed, no response can ever end the
+            // outage, so end it here.
             if self.part(scope).fault.is_some()
                 && !self.references.is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
@@ -512,7 +520,8 @@ impl<T> PathMonitor<T> {
         self.peers.census(scope, Period { answered, recovered: self.recovered(scope), now })
     }
 
-    /// Collects the evidence about a request to `scope` that was sent at `started`.
+    /// Collects what is known about the network since `started`, when an unanswered request was
+    /// sent to an address in `scope`.
     fn evidence(
         &self,
         scope: AddressScope,
@@ -561,7 +570,8 @@ impl<T> PathMonitor<T> {
         }
 
         let mut worst_case = without_awaited_hosts(evidence);
-        // Suspicion of the LAN must not clear the line, which may take longer to recover.
+        // A suspected LAN failure must not cancel the suspicion that the internet connection is
+        // down, because that connection may take longer to recover.
         worst_case.has_lan_answer |= scope == AddressScope::Public;
         worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
         worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
@@ -623,12 +633,13 @@ impl<T> PathMonitor<T> {
     }
 }
 
-/// Returns whether a fault was established by a reference point, rather than inferred from peers.
+/// Returns whether an outage was detected by pinging a router, rather than inferred from
+/// unresponsive hosts.
 fn is_measured(evidence: PathEvidence) -> bool {
     matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider)
 }
 
-/// Returns the evidence under the assumption that no further host responds.
+/// Returns `evidence` as it would be if none of the outstanding probes got a response.
 fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence.addresses.awaited = 0;
     evidence.public_addresses.awaited = 0;
@@ -636,8 +647,8 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Returns the state that a reference point would reach if further pings had the same outcome as
-/// the latest one.
+/// Returns the state that a pinged router would reach if further pings had the same outcome as the
+/// latest one.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {
         Reference::Missing => state,

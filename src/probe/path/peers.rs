@@ -11,12 +11,12 @@ use super::decision::{Tally, WIDESPREAD_MIN};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
-/// A contact that has sent nothing for this long is unresponsive.
+/// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long an inactive contact is remembered while other peers keep responding.
+/// How long an inactive manager or remote agent is remembered while other hosts keep responding.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
-/// Maximum number of contacts. A few are enough to distinguish an internet outage from a
-/// coincidence.
+/// Maximum number of managers and remote agents to track. A few are enough to distinguish an
+/// internet outage from a coincidence.
 const CONTACTS_MAX: usize = 32;
 /// The number of other targets that are probed early when a target does not respond.
 const WITNESSES_MAX: usize = 3;
@@ -63,7 +63,8 @@ pub(super) struct TargetPeer {
 struct ContactPeer {
     address: Address,
     is_manager: bool,
-    /// The time from which the contact is considered unresponsive, unless another message arrives.
+    /// The time from which this manager or remote agent is considered unresponsive, unless another
+    /// message arrives.
     silent_since: Mono,
     active_at: Mono,
 }
@@ -71,27 +72,28 @@ struct ContactPeer {
 /// The period that a [`Census`] covers.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
-    /// The start time of the latest answered request to any peer in the census.
+    /// The start time of the latest request that any of the counted hosts answered.
     pub answered: Option<Mono>,
     /// When the LAN or the internet connection last recovered. Earlier failures are outdated.
     pub recovered: Mono,
     pub now: Mono,
 }
 
-/// A summary of which peers in a given address scope, or farther away, are responding.
+/// A summary of which hosts are responding, among those in a given address scope or farther away.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// When the first failure since the last response began, even if that peer had failed before.
+    /// The start of the first failed probe since any host last responded, even if the failed host
+    /// was already unresponsive.
     pub first_failure: Option<Mono>,
-    /// When the first of the silent peers stopped responding.
+    /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
-    /// When the third network stopped responding.
+    /// When the number of unresponsive networks reached three, which suggests an internet outage.
     pub widespread_at: Option<Mono>,
 }
 
-/// All peers of an agent.
+/// All hosts that an agent communicates with: its targets, managers and remote agents.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     /// The targets by their index in the schedule. An entry is `None` if the target's results
@@ -105,7 +107,7 @@ impl Peers {
         self.targets.get_mut(index)?.as_mut()
     }
 
-    /// Returns the scope of `ip` if it belongs to a known contact.
+    /// Returns the address scope of `ip` if it belongs to a known manager or remote agent.
     pub fn contact_scope(&self, ip: IpAddr) -> Option<AddressScope> {
         let contact = self.contacts.iter().find(|contact| contact.address.ip == ip)?;
         Some(contact.address.scope)
@@ -116,8 +118,8 @@ impl Peers {
         let previous = known.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // No messages are expected, because the agent can test this host at any time by
-            // reconnecting.
+            // Don't expect regular messages from this manager, because the agent can test it at any
+            // time by reconnecting.
             Contact::ManagerReached => now.after(CONTACT_LIFETIME),
             Contact::ManagerUnanswered => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
@@ -133,8 +135,8 @@ impl Peers {
         self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
     }
 
-    /// Removes the contacts that had been inactive for [`CONTACT_LIFETIME`] at `answered`, the time
-    /// of the latest response from a public address.
+    /// Forgets the managers and remote agents that had been inactive for [`CONTACT_LIFETIME`] at
+    /// `answered`, the time of the latest response from a public address.
     pub fn expire_contacts(&mut self, answered: Mono) {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
@@ -150,8 +152,8 @@ impl Peers {
         self.targets.iter().flatten().all(|target| target.latest.is_some())
     }
 
-    /// Returns whether there are enough peers to guess at a network fault if they all stop
-    /// responding.
+    /// Returns whether the agent communicates with enough hosts to infer a network outage if they
+    /// all stop responding.
     pub fn allow_guess(&self) -> bool {
         let mut private = Distinct::default();
         for address in self.addresses() {
@@ -164,7 +166,8 @@ impl Peers {
         private.0.len() >= WIDESPREAD_MIN
     }
 
-    /// Returns whether any peer at or beyond `scope` was unresponsive when it was last tried.
+    /// Returns whether any host in `scope` or farther away failed to respond when it was last
+    /// contacted.
     pub fn has_unresponsive(&self, scope: AddressScope, now: Mono) -> bool {
         let has_target = self.targets.iter().flatten().any(|target| {
             target.latest != Some(Response::Answered)
@@ -174,7 +177,7 @@ impl Peers {
         has_target || contacts.any(|contact| contact.silent_since <= now)
     }
 
-    /// Counts the peers at or beyond `scope`.
+    /// Counts the responding and unresponsive hosts in `scope` or farther away.
     pub fn census(&self, scope: AddressScope, period: Period) -> Census {
         let mut count = Count::default();
         let mut has_silent_target = false;
@@ -208,8 +211,9 @@ impl Peers {
 
         let mut census = count.finish();
         if !has_silent_target {
-            // Contacts may have been stopped on purpose, and public addresses alone don't implicate
-            // the LAN.
+            // Don't infer an outage unless a target in this scope is unresponsive. Managers and
+            // agents may have been stopped on purpose, and unresponsive public addresses alone
+            // don't show that the LAN is down.
             census.addresses.silent = 0;
             census.networks.silent = 0;
         }
@@ -268,8 +272,8 @@ struct Count {
 }
 
 impl Count {
-    /// Adds a peer that has failed since the last response. Returns whether it was responsive until
-    /// then.
+    /// Adds a host that has failed since any host last responded. Returns whether the added host
+    /// was responsive until that last response.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);

@@ -18,20 +18,20 @@ const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(10);
 /// How long to wait for a reply, unless the next ping is due sooner.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
-/// The number of consecutive misses after which a reference point is silent.
+/// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
-/// The number of consecutive missed pings after which a router that still forwards traffic is
-/// dropped as a reference point. Otherwise the next real outage of a target would be blamed on the
-/// network.
+/// A router that misses this many pings in a row while still forwarding traffic is no longer used
+/// to test the network. Otherwise the next real outage of a target would be blamed on the network.
 const CONTRADICTIONS_MAX: u32 = 3;
-/// The greatest TTL at which the outer reference point is searched for.
+/// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
-/// The initial and maximum delay after a failed search. The delay doubles after each failure.
+/// The initial and maximum delay after a failed search for the ISP's router. The delay doubles
+/// after each failure.
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
-/// The position of the reference points. It is saved, so that an agent that restarts during an
-/// outage still has them.
+/// The positions of the gateway and the ISP's router on the route to the internet. They are saved,
+/// so that an agent that restarts during an outage can still ping them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Route {
     pub outer_ttl: u64,
@@ -74,7 +74,7 @@ pub(crate) enum HopReply {
     Unusable,
 }
 
-/// The recent replies and missed pings of one reference point.
+/// The recent replies and missed pings of one monitored router.
 #[derive(Debug, Default)]
 pub(super) struct Point {
     /// The router that replied last.
@@ -139,7 +139,7 @@ impl Point {
     }
 }
 
-/// A search for the outer reference point, which tries each TTL up to twice.
+/// A search for the ISP's first router, which tries each TTL up to twice.
 #[derive(Debug)]
 struct Search {
     destination: IpAddr,
@@ -150,11 +150,13 @@ struct Search {
     due: Option<Mono>,
 }
 
-/// The reference points and the schedule of pings to them.
+/// The two routers that are pinged to test the network (the gateway and the ISP's router), and the
+/// schedule of those pings.
 #[derive(Debug)]
 pub(super) struct ReferencePoints {
     pub route: Option<Route>,
-    /// The address that pings are sent towards. Without one, the route is not used.
+    /// The public address towards which the TTL-limited pings are sent. If `None`, the routers are
+    /// not pinged.
     pub destination: Option<IpAddr>,
     pub gateway: Point,
     pub outer: Point,
@@ -164,11 +166,11 @@ pub(super) struct ReferencePoints {
     /// The earliest time at which another round of pings may be sent ahead of schedule.
     early_round_at: Mono,
     search: Option<Search>,
-    /// The time after which a response from a public address starts a search, or `None` if the
-    /// route is up to date.
+    /// After this time, the next response from a public address starts a new search for the ISP's
+    /// router. `None` if the known route is up to date.
     search_at: Option<Mono>,
     search_delay: Duration,
-    /// The destination of the last search, if that search failed.
+    /// The address towards which the last router search sent its pings, if that search failed.
     failed_destination: Option<IpAddr>,
 }
 
@@ -200,7 +202,7 @@ impl ReferencePoints {
         self.route.is_some() && self.destination.is_some()
     }
 
-    /// Returns whether the first search is still running.
+    /// Returns whether the first search for the ISP's router is still running.
     pub fn is_learning(&self) -> bool {
         self.search.is_some() && self.failed_destination.is_none()
     }
@@ -214,7 +216,8 @@ impl ReferencePoints {
         if self.is_in_use() { self.outer.state(since) } else { Reference::Missing }
     }
 
-    /// Replaces the destination. The route stays in use until a search has checked it.
+    /// Changes the address towards which pings are sent. The known router positions stay in use
+    /// until a new search has checked them.
     pub fn set_destination(&mut self, destination: Option<IpAddr>) {
         self.destination = destination;
         self.search_at.get_or_insert(Mono(0));
@@ -231,13 +234,15 @@ impl ReferencePoints {
         self.outer.record_passage(sent);
     }
 
-    /// Returns whether a search is due, and should use `address`, which has just responded.
+    /// Returns whether to start searching for the ISP's router by pinging towards `address`, which
+    /// has just responded.
     pub fn wants_search(&self, address: IpAddr, now: Mono) -> bool {
         let Some(mut due) = self.search_at else {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // Prefer other addresses, since this one may be on the local network.
+            // The last search towards this address failed, perhaps because it is on the local
+            // network, so give other addresses a head start.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due
@@ -249,12 +254,13 @@ impl ReferencePoints {
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Abandons the search if its destination is no longer a peer.
+    /// Abandons the router search if its destination is no longer the address of a target or
+    /// manager.
     pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
         self.search.take_if(|search| !is_peer(search.destination));
     }
 
-    /// Makes the next pings due now. This happens at most once per period.
+    /// Makes the next router pings due now, but at most once per ping interval.
     pub fn bring_forward(&mut self, now: Mono) {
         let at = now.max(self.earliest_ping());
         if now >= self.early_round_at && at < self.next_round {
@@ -309,7 +315,7 @@ impl ReferencePoints {
         pings
     }
 
-    /// Records the outcome of a ping, and returns whether a reference point replied.
+    /// Records the outcome of a ping, and returns whether the gateway or the ISP's router replied.
     pub fn record_outcome(&mut self, ping: &HopPing, reply: HopReply, now: Mono) -> bool {
         match ping.purpose {
             Purpose::Gateway => self.record_gateway(ping, reply),
@@ -369,7 +375,8 @@ impl ReferencePoints {
         self.outer.record_reply(router, ping.sent);
         self.gateway.record_passage(ping.sent);
         if !is_provider_address(router) {
-            // The path has changed, and the provider is now farther away.
+            // A private router now replies at this hop count, so the ISP's first router must be
+            // farther away. Search for it again.
             self.search_at.get_or_insert(Mono(0));
         }
         true
@@ -417,7 +424,7 @@ impl ReferencePoints {
         self.search_delay = (2 * self.search_delay).clamp(SEARCH_DELAY_MIN, SEARCH_DELAY_MAX);
     }
 
-    /// Ends a search in which `ping` has found the outer reference point.
+    /// Ends the router search, because `ping` has reached the ISP's first router.
     fn adopt_route(&mut self, ping: &HopPing, gateway: Option<IpAddr>, outer: IpAddr) {
         self.route = Some(Route {
             outer_ttl: ping.ttl.into(),

@@ -5,13 +5,15 @@ use std::time::Duration;
 use super::Schedule;
 use crate::model::Mono;
 
-/// The time within which the probe of a witness should start.
+/// How soon a target should be probed when its response is needed to test the agent's network.
 pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
-/// Minimum time between two witness probes, however many targets are unresponsive.
+/// Minimum time between two extra probes that test the agent's network, however many targets are
+/// unresponsive.
 const WITNESS_SPACING: Duration = Duration::from_millis(200);
 
 impl Schedule {
-    /// Brings a target's next probe forward to `at`, if the connection budget of its port allows.
+    /// Moves a target's next probe up to `at`, unless the extra connection could trigger a rate
+    /// limit on its port.
     pub fn bring_forward(&mut self, index: usize, at: Mono) {
         let Some(slot) = &mut self.slots[index] else {
             return;
@@ -25,8 +27,8 @@ impl Schedule {
         }
     }
 
-    /// Brings forward the probe of a witness, which is a target whose response would show that the
-    /// network works. This has no effect if the probe is due soon anyway.
+    /// Probes a target early, because a response from it would show that the network works. This
+    /// has no effect if the probe is due soon anyway.
     pub(crate) fn probe_witness(&mut self, index: usize, now: Mono) {
         let soon = now.after(WITNESSES_WITHIN);
         let at = self.others_at.max(now);

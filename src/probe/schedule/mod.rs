@@ -31,14 +31,16 @@ use rate_limit::{PortLoad, Ports};
 
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
-/// The minimum period over which first probes are spread. The period is otherwise [`FIRST_APART`]
-/// per new target.
+/// The shortest period over which the first probes of new targets are spread. With many targets,
+/// the period is [`FIRST_APART`] per target.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
-/// The maximum lateness of a tick. A tick is skipped if it is later than this or half the interval.
+/// How late a scheduled probe may start. It is skipped if it is later than this or than half its
+/// interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
 
-/// The assumed duration of a recheck, unless its timeout is shorter or the last probe took longer.
+/// The assumed duration of a recheck (an extra probe that confirms a change), unless its timeout is
+/// shorter or the last probe took longer.
 const RECHECK_TAKES: Duration = Duration::from_secs(3);
 
 /// A probe that is due.
@@ -49,7 +51,8 @@ pub struct Job {
     pub started: Mono,
     /// Whether this is the target's first probe.
     pub is_first: bool,
-    /// The number of retries, limited by the connection budget of the target's port.
+    /// The number of retries allowed, reduced if necessary to avoid a rate limit on the target's
+    /// port.
     pub retries: u32,
     /// The index of the target's slot in the schedule.
     pub slot: usize,
@@ -60,7 +63,8 @@ pub struct Job {
 #[derive(Debug)]
 struct Slot {
     target: Arc<Target>,
-    /// The offset of the target's ticks. Every tick is `phase` plus a multiple of the interval.
+    /// The offset of the target's schedule. Regular probes are due at `phase` plus a multiple of
+    /// the interval.
     phase: Mono,
     /// The time of the next probe; `None` while one is running.
     due: Option<Mono>,
@@ -68,16 +72,18 @@ struct Slot {
     /// Whether the last probe succeeded.
     was_ok: bool,
 
-    /// The number of rechecks still to be made.
+    /// The number of extra probes still to be made to confirm a change of state.
     rechecks: u32,
-    /// The load on the target's port, or `None` if no connection rate limit can apply.
+    /// How often the target's port is probed, or `None` if no connection rate limit can apply.
     port: Option<PortLoad>,
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether `due` is a turn that was reserved on the port during backoff.
+    /// Whether `due` is a time slot that this target reserved while probes of its port are backing
+    /// off.
     has_turn: bool,
-    /// The interval that was last recorded. Managers use it to determine when results are overdue.
+    /// The probe interval that was last reported to managers, which use it to determine when
+    /// results are overdue.
     announced_interval: Duration,
 }
 
@@ -94,14 +100,17 @@ pub struct Schedule {
     others_at: Mono,
 
     ports: Ports,
-    /// Events waiting to be recorded: started and ended targets, skipped ticks and interval changes.
+    /// Events waiting to be recorded: targets that were added or removed, skipped probes and
+    /// interval changes.
     events: Vec<Body>,
 }
 
 impl Schedule {
-    /// Replaces the list of targets. `resumed` is true if they were already probed before a restart.
+    /// Replaces the list of targets. `resumed` is true if they were already probed before a
+    /// restart.
     ///
-    /// Unchanged targets keep their grid and any running probe. A changed target ends and starts again.
+    /// Unchanged targets keep their probe times and any running probe. A changed target is treated
+    /// as removed and added again.
     pub fn replace(&mut self, targets: Vec<Target>, resumed: bool, now: Mono) {
         let mut old_slots = std::mem::take(&mut self.slots);
         self.slots.resize_with(targets.len().max(old_slots.len()), || None);
@@ -203,7 +212,8 @@ impl Schedule {
         std::mem::take(&mut self.events)
     }
 
-    /// Takes the next probe, if one is due. Ticks that are too late are skipped, for the given reason.
+    /// Takes the next probe, if one is due. Probes that are too late to start are skipped, and
+    /// recorded with `reason`.
     pub fn take_due(&mut self, now: Mono, reason: SkipReason) -> Option<Job> {
         while self.next_at().is_some_and(|due| due <= now) {
             let Reverse((due, index)) = self.due.pop()?;
@@ -268,8 +278,8 @@ impl Schedule {
         self.ports.record(port, outcome, now)
     }
 
-    /// Makes all targets that are waiting for their turn on a port due now, because the port
-    /// accepts connections again.
+    /// Ends the backoff on a port that accepts connections again, and makes all of its waiting
+    /// targets due now.
     fn end_backoff(&mut self, port: PortLoad, now: Mono) {
         for index in 0..self.slots.len() {
             let Some(slot) = &mut self.slots[index] else { continue };
@@ -282,7 +292,8 @@ impl Schedule {
         }
     }
 
-    /// Ends a job, and schedules the target's next tick or a recheck before it.
+    /// Marks a probe as finished, and schedules the target's next regular probe or an earlier
+    /// recheck.
     pub fn finish(&mut self, job: &Job, is_ok: bool, now: Mono) {
         let index = job.slot;
         let Some(slot) = &mut self.slots[index] else {
@@ -309,7 +320,7 @@ impl Schedule {
         }
     }
 
-    /// Ends a job that this host could not carry out. Its tick counts as skipped.
+    /// Records a probe as skipped because this host could not run it.
     pub fn record_missed(&mut self, job: &Job, now: Mono) {
         self.skip(job.slot, job.due, now, SkipReason::Host);
     }
@@ -321,7 +332,7 @@ impl Schedule {
         }
     }
 
-    /// Skips `due`, and all later ticks that are too late at `now`.
+    /// Skips the probe scheduled for `due`, and all later ones that are already too late at `now`.
     fn skip(&mut self, index: usize, due: Mono, now: Mono, reason: SkipReason) {
         let Some(slot) = &mut self.slots[index] else {
             return;
@@ -363,12 +374,12 @@ impl Slot {
         }
     }
 
-    /// Returns the last moment at which the tick `due` may start.
+    /// Returns the latest time at which the probe scheduled for `due` may start.
     fn latest_start(&self, due: Mono) -> Mono {
         due.after(LATE_MAX.min(self.target.interval / 2))
     }
 
-    /// Returns the first tick after `due`.
+    /// Returns the time of the first regular probe after `due`.
     fn next_tick(&self, due: Mono) -> Mono {
         let interval = micros(self.target.interval);
         match due.0.checked_sub(self.phase.0) {
@@ -377,10 +388,11 @@ impl Slot {
         }
     }
 
-    /// Records a result, and returns when to recheck it before the next `tick`, if at all.
+    /// Records a result, and returns when to confirm it with an extra probe (a recheck) before the
+    /// next regular probe at `tick`, if at all.
     ///
     /// Rechecks follow a result that differs from the previous one, or a first result that is a
-    /// failure. A recheck is omitted if it could still be running at the tick.
+    /// failure. A recheck is omitted if it could still be running at `tick`.
     fn plan_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
         let recheck = self.target.recheck;
         let has_changed = std::mem::replace(&mut self.was_ok, is_ok) != is_ok;
@@ -394,7 +406,7 @@ impl Slot {
         (at < tick && tick.since(at) >= duration).then_some(at)
     }
 
-    /// Returns how many of the target's retries fit in the connection budget of its port.
+    /// Returns how many retries the target can make without risking a rate limit on its port.
     fn allowed_retries(&self, ports: &Ports, now: Mono) -> u32 {
         let Some(port) = self.port else {
             return self.target.retries;
@@ -414,9 +426,10 @@ impl Slot {
         is_confirmed && self.port.is_some_and(|port| ports.needs_backoff(port, now))
     }
 
-    /// Returns the time until which a due probe must wait for its port, or `None` if it may start.
+    /// Returns the time until which a due probe must wait to avoid a rate limit on its port, or
+    /// `None` if it may start.
     ///
-    /// During backoff, this reserves the port's next turn, or consumes an earlier reservation.
+    /// During backoff, this reserves the port's next time slot, or uses an earlier reservation.
     fn wait_for_port(&mut self, ports: &mut Ports, now: Mono) -> Option<Mono> {
         let port = self.port?;
         if !self.is_backing_off {
@@ -430,7 +443,8 @@ impl Slot {
         self.has_turn.then_some(turn)
     }
 
-    /// Returns the actual interval between probes, which is longer during pacing and backoff.
+    /// Returns the actual interval between probes, which is longer while they are slowed down to
+    /// avoid a rate limit.
     fn effective_interval(&self, ports: &Ports, now: Mono) -> Duration {
         let mut interval = self.target.interval;
         let Some(port) = self.port else {
@@ -461,7 +475,7 @@ fn began_event(target: &Target, interval: Duration, resumed: bool) -> Body {
     Body::Began { target: target.name.clone(), address: target.address.clone(), interval, resumed }
 }
 
-/// Returns whether two targets are equal apart from their rechecks.
+/// Returns whether two targets have the same settings, ignoring those for rechecks.
 fn has_same_probe(a: &Arc<Target>, b: &Arc<Target>) -> bool {
     if a == b {
         return true;

@@ -31,7 +31,8 @@ pub(super) const FAILURES_MIN: u32 = 3;
 /// How long a port that is probed faster than the limit must fail before backoff starts. The delay
 /// exists because the user chose a short interval to measure short outages precisely.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
-/// The initial duration of pacing. It doubles whenever the port's limit is detected again.
+/// How long probes are slowed down when a port's rate limit is first detected. The duration doubles
+/// each time the limit is detected again.
 const PACED_MIN: Duration = Duration::from_secs(300);
 const PACED_MAX: Duration = Duration::from_secs(86_400);
 
@@ -44,7 +45,7 @@ pub(crate) enum ConnectOutcome {
     Failed,
 }
 
-/// A port, and the load that all its targets put on it.
+/// A server port, and how often all of its targets together connect to it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PortLoad {
     /// A hash of host and port.
@@ -101,7 +102,7 @@ impl RecentConnections {
 
 #[derive(Debug, Default)]
 struct Port {
-    /// Retries and rechecks.
+    /// The recent connections that were made for retries and rechecks.
     extra: RecentConnections,
     /// The probes as a firewall counts them, with each failed probe counted twice.
     counted: RecentConnections,
@@ -110,7 +111,8 @@ struct Port {
     /// The number of consecutive failures, and the time of the first.
     failures: u32,
     failing_since: Mono,
-    /// Whether the current failures began just as the limit was reached.
+    /// Whether the current failures began just as the number of connections reached the firewall's
+    /// presumed limit.
     seems_limited: bool,
     /// Whether the port has accepted more connections than the limit allows.
     is_unlimited: bool,
@@ -140,7 +142,8 @@ impl Ports {
         CONNECTIONS_MAX.saturating_sub(load.probes as usize + extra)
     }
 
-    /// Takes one connection from the budget. Returns `false` if it is used up.
+    /// Counts one extra connection against the port's rate limit. Returns `false` if the limit
+    /// leaves no room for it.
     pub fn try_spend(&mut self, load: PortLoad, now: Mono) -> bool {
         if self.budget(load, now) == 0 {
             return false;
@@ -149,7 +152,7 @@ impl Ports {
         true
     }
 
-    /// Charges `count` connections to the budget.
+    /// Counts `count` extra connections against the port's rate limit.
     pub fn spend(&mut self, load: PortLoad, count: usize, now: Mono) {
         if count > 0 {
             self.0.entry(load.id).or_default().extra.add(count, now);
@@ -160,7 +163,8 @@ impl Ports {
         self.0.get(&load.id).is_some_and(|port| now < port.paced_until)
     }
 
-    /// Returns the end of the current pacing pause, or `None` if a connection is allowed now.
+    /// Returns when the next connection to a rate-limited port is allowed, or `None` if it is
+    /// allowed now.
     pub fn paused_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
         let port = self.0.get(&load.id)?;
         let until = port.counted.has_capacity_at()?;
@@ -178,7 +182,8 @@ impl Ports {
         !load.is_fast() || now.since(port.failing_since) >= FAST_BACKOFF_AFTER
     }
 
-    /// Reserves the port's next turn in backoff, and returns its time.
+    /// Reserves the next time slot for a connection to a port that is in backoff, and returns its
+    /// time.
     pub fn reserve_turn(&mut self, load: PortLoad, now: Mono) -> Mono {
         let port = self.0.entry(load.id).or_default();
         let turn = port.next_turn.max(now);
@@ -200,12 +205,13 @@ impl Ports {
         (now < until).then_some(until)
     }
 
-    /// Returns whether a turn in backoff is reserved for later than `now`.
+    /// Returns whether any target has reserved a time slot after `now` for connecting to this port.
     pub fn has_reservations(&self, load: PortLoad, now: Mono) -> bool {
         self.0.get(&load.id).is_some_and(|port| port.next_turn > now.after(BACKOFF))
     }
 
-    /// Records a probe's outcome. Returns whether it reveals a limit, so that pacing starts.
+    /// Records a probe's outcome. Returns whether it reveals a rate limit, in which case probes of
+    /// the port are slowed down.
     pub fn record(&mut self, load: PortLoad, outcome: ConnectOutcome, now: Mono) -> bool {
         if !load.is_fast() && outcome != ConnectOutcome::Refused {
             self.record_slow(load, now);

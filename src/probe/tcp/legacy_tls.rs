@@ -16,7 +16,7 @@ const TARGETS_MAX: usize = 1_000;
 
 static TARGETS: Mutex<Vec<(Name, HostPort)>> = Mutex::new(Vec::new());
 
-/// Returns the offer for the first connection of a probe.
+/// Returns which cipher suites to offer in a probe's first TLS handshake.
 pub(crate) fn first_offer(target: &Target) -> Offer {
     if target.script.has_tls() && lock(&TARGETS).iter().any(|entry| is_for(entry, target)) {
         Offer::Full
@@ -25,7 +25,7 @@ pub(crate) fn first_offer(target: &Target) -> Offer {
     }
 }
 
-/// Makes later probes of `target` start with the full offer.
+/// Makes later probes of `target` offer all cipher suites in their first TLS handshake.
 pub(crate) fn remember(target: &Target) {
     let mut targets = lock(&TARGETS);
     if targets.len() == TARGETS_MAX {
@@ -34,7 +34,8 @@ pub(crate) fn remember(target: &Target) {
     targets.push((target.name.clone(), target.address.clone()));
 }
 
-/// Makes later probes of `target` start with the default offer again.
+/// Makes later probes of `target` go back to offering only the supported cipher suites in their
+/// first TLS handshake.
 pub(crate) fn forget(target: &Target) {
     lock(&TARGETS).retain(|entry| !is_for(entry, target));
 }

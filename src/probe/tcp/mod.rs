@@ -31,7 +31,8 @@ use crate::sys::clock;
 /// script timeout, so that an unreachable host is detected as quickly as it is without a script.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A probe of the target's current addresses, which is passed the time at which it was due.
+/// A callback that probes the target's current addresses. Its argument is the time at which the
+/// probe was due.
 type ProbeOnce<'a> = &'a mut dyn FnMut(Mono) -> Result<(Sample, Option<OpenConnection>), String>;
 
 /// Runs a scheduled probe, and closes its connection gracefully.
@@ -91,7 +92,7 @@ pub(super) fn repeat_if_moved(
         return Ok((sample, open));
     }
 
-    // Wait for a fresh lookup only if the probe failed.
+    // A fresh DNS lookup is worth waiting for only if the probe failed.
     let has_failed = !sample.ok() || sample.phases.connect.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
@@ -156,7 +157,8 @@ struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    /// Connects and runs the target's script, using `offer` for any TLS handshake.
+    /// Connects and runs the target's script. `offer` selects the cipher suites for any TLS
+    /// handshake.
     fn attempt(
         &self,
         retries: u32,
@@ -356,7 +358,8 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
             runner.record_received(&bytes);
             Ok(true)
         }
-        // Leave timeouts to the runner, whose message includes the expected response.
+        // Let the script runner report timeouts, because its message includes the expected
+        // response.
         Err(error) if failure_kind_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
             runner.record_closed();

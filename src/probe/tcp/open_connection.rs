@@ -16,8 +16,8 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::threads::{self, lock};
 
-/// How long a probe's own thread waits for the close. The wait is also limited to a quarter of the
-/// interval.
+/// How long a probe's own thread waits for the connection to close. The wait is also limited to a
+/// quarter of the probe interval.
 pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing. Some servers look up the client's name before they greet it.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ const STACK_BYTES: usize = 64 * 1024;
 /// The servers that are known to send a greeting, sorted. Probes without a script wait for their
 /// greeting.
 static GREETERS: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
-/// The server of each connection that is closing in the background.
+/// The server address of each connection that is being closed in the background.
 static BACKGROUND: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 
 /// A connection that a probe has finished with and that still has to be closed.
@@ -123,7 +123,8 @@ impl OpenConnection {
 
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
-        // Half of the threads are reserved for connections that still have something to send.
+        // Half of the background closing threads are reserved for connections that still have to
+        // send a quit command.
         let may_send =
             self.stage == CloseStage::Goodbye && self.connection.graceful_close.may_send();
         let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };

@@ -41,7 +41,8 @@ pub struct SyncJob {
     files: Vec<(Arc<File>, PathBuf, u64)>,
     /// Whether a segment was created since the previous fsync.
     pub has_fresh: bool,
-    /// The last sequence number that this job makes durable, and the totals at that point.
+    /// The last sequence number that this job makes durable, and the epoch's record counts at that
+    /// point.
     pub end: SegmentHeader,
     /// The number of record bytes that this job makes durable.
     unsynced_bytes: usize,
@@ -93,11 +94,11 @@ pub struct Appender {
     dir: PathBuf,
     /// The size at which a new segment is started.
     pub segment_bytes_max: u64,
-    /// The position and totals after the last durable record.
+    /// The sequence number and record counts as of the last durable record.
     pub durable: SegmentHeader,
-    /// The position and totals after the last written record.
+    /// The sequence number and record counts as of the last written record.
     written: SegmentHeader,
-    /// The position and totals after the last buffered record.
+    /// The sequence number and record counts as of the last buffered record.
     pub taken: SegmentHeader,
     /// Buffered lines that have not been written yet.
     lines: String,
@@ -136,7 +137,8 @@ impl Appender {
         !self.full.is_empty()
     }
 
-    /// Buffers a line that covers `span`. `gap` is the reason if the line is a gap or summary.
+    /// Buffers a line that covers the sequence numbers in `span`. If the line stands in for dropped
+    /// or summarised records, `gap` gives the reason.
     pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapReason>) {
         self.lines.push_str(line);
         self.taken.last = span.seq;

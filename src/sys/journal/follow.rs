@@ -94,7 +94,7 @@ impl Follower {
         now: Wall,
         out: &mut Vec<u8>,
     ) {
-        // The open segment's scanner would fall behind the cursor.
+        // Close the open segment, because its read position would fall behind this cursor.
         self.open = None;
         let end = out.len() + bytes;
         for line in lines.split(|byte| *byte == b'\n') {

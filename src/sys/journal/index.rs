@@ -21,8 +21,8 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// Scans the file for its actual last sequence number and totals, which [`Depth::Tails`] only
-    /// infers.
+    /// Scans the segment file for its actual last sequence number and record counts, which
+    /// [`Depth::Tails`] only infers.
     pub fn end(&self) -> Result<SegmentHeader> {
         let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
         Ok(read.map_or(self.base, |(found, totals)| SegmentHeader {
@@ -57,7 +57,7 @@ pub struct EpochIndex {
     pub epoch: Epoch,
     pub order: u64,
     pub segments: Vec<Segment>,
-    /// The epoch's totals up to [`EpochIndex::last`].
+    /// The epoch's counts of stored, summarised and dropped records, up to [`EpochIndex::last`].
     pub totals: Totals,
 }
 
@@ -83,7 +83,7 @@ impl EpochIndex {
 #[derive(Debug)]
 pub struct Index {
     pub dir: PathBuf,
-    /// Sorted by epoch order.
+    /// The epochs, oldest first.
     epochs: Vec<EpochIndex>,
 }
 
@@ -123,9 +123,9 @@ const BLOCK_BYTES: u64 = 4096;
 /// How much of the journal [`Index::open`] reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Depth {
-    /// Every line of every segment, which detects corruption anywhere.
+    /// Read every line of every segment, which detects corruption anywhere.
     Everything,
-    /// Only the headers, and the newest segment of each epoch.
+    /// Read only the segment headers, and the newest segment of each epoch.
     Tails,
 }
 
@@ -415,8 +415,8 @@ fn read_segment(
     Ok(Some((segment, totals)))
 }
 
-/// Scans the rest of a segment, and returns its last sequence number and totals. Corrupt records
-/// count as dropped.
+/// Scans the rest of a segment, and returns its last sequence number and record counts. Corrupt
+/// records count as dropped.
 fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Totals)> {
     let mut totals = base.totals;
     loop {
@@ -429,7 +429,8 @@ fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Tota
     Ok((scanner.next - 1, totals))
 }
 
-/// Returns the gap reason if `line` is a gap or summary. Other lines are ruled out without parsing.
+/// Returns the reason why records are missing if `line` is a gap or summary record. Other lines are
+/// ruled out without parsing.
 pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapReason> {
     let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
     if !line.starts_with(prefix.as_bytes()) {

@@ -10,7 +10,8 @@ use crate::model::{Epoch, Id, Wall};
 use crate::sys::files::disk::{self, File};
 use crate::sys::line_reader::{LineEnd, LineReader};
 
-/// Counts of an epoch's sequence numbers by what happened to their records. The counts saturate.
+/// How many of an epoch's records were stored, summarised or dropped. The counts saturate instead
+/// of overflowing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Totals {
     /// Records that were stored individually.
@@ -30,7 +31,8 @@ impl Totals {
         sum.saturating_add(self.dropped)
     }
 
-    /// Counts a line that covers `span`.
+    /// Adds the records in `span` to the counts. `gap` is the reason if they were summarised or
+    /// dropped.
     pub fn add(&mut self, span: SeqSpan, gap: Option<GapReason>) {
         let sum = match gap {
             None => &mut self.stored,
@@ -58,7 +60,7 @@ pub struct SegmentHeader {
     pub order: u64,
     /// The last sequence number before this segment.
     pub last: u64,
-    /// The epoch's totals before this segment.
+    /// The epoch's counts of stored, summarised and dropped records before this segment.
     pub totals: Totals,
     /// Whether the segment has been compacted, or was found not to be worth compacting.
     pub thinned: bool,

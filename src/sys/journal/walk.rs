@@ -18,7 +18,7 @@ pub struct DamagedLines {
     pub lines: u64,
 }
 
-/// The end position of a walk and the problems that it found.
+/// Where reading an epoch ended, and the problems that were found on the way.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Walked {
     /// One past the last sequence number.
@@ -26,12 +26,13 @@ pub struct Walked {
     pub damage: Vec<DamagedLines>,
     /// The number of unexpected duplicate sequence numbers.
     pub repeated: u64,
-    /// Whether a segment disappeared before it could be read.
+    /// Whether a segment file disappeared before it could be read.
     pub vanished: bool,
 }
 
-/// Calls `each` for every line and hole in `segments`, which must be in order and of one epoch. The
-/// span passed with a line excludes numbers that were already reported.
+/// Calls `each` for every record line and every missing range in `segments`, which must be in order
+/// and belong to one epoch. The span passed with a line excludes sequence numbers that were already
+/// reported.
 pub fn walk(
     dir: &Path,
     segments: &[SegmentName],

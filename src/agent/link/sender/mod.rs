@@ -25,10 +25,10 @@ use states::StateQueue;
 
 /// Number of bytes of records to send before checking for more urgent messages.
 const BATCH_BYTES: usize = 64 * 1024;
-/// Maximum number of changed states to send at a time while the send window is full.
+/// Maximum number of changed target states to send at a time while the send window is full.
 const CONGESTED_STATES_MAX: usize = 8;
-/// How long to wait for the manager's `resume` before sending states anyway. A `resume` takes
-/// longer than this only if the manager's disk is slow.
+/// How long to wait for the manager's `resume` message before sending target states anyway. That
+/// message takes longer than this only if the manager's disk is slow.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The sending half of a session.
@@ -43,9 +43,10 @@ pub struct Sender {
     last_polled: Mono,
     /// Whether the last keepalive reported a disk problem.
     reported_trouble: bool,
-    /// The state of the network path at the time of the last keepalive.
+    /// The state of the agent's LAN and internet connection when the last keepalive was sent.
     reported_path: PathSummary,
-    /// Whether the last status listed stale targets.
+    /// Whether the last keepalive listed any targets that are probed at cached addresses because
+    /// DNS lookups fail.
     reported_stale: bool,
     states: StateQueue,
     /// The read position in the spool, kept between batches.
@@ -110,7 +111,8 @@ impl Sender {
 
         if lock(&self.session.shared).resumed && !self.has_resumed {
             self.has_resumed = true;
-            // Resend all states, because resuming may have forked the run into a new epoch.
+            // Resend every target's state, because the manager's `resume` may have moved the
+            // current run to a new epoch.
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
@@ -123,8 +125,8 @@ impl Sender {
         }
     }
 
-    /// Returns a `compare` request if the state of the network has just become uncertain. Any reply
-    /// from the manager proves that the network works.
+    /// Returns a checksum request to send if the agent has just begun to doubt that its network
+    /// works. Any reply from the manager proves that it does.
     fn network_probe(&self, path: PathSummary) -> Option<Cursor> {
         if path.queries == self.reported_path.queries {
             return None;
@@ -134,8 +136,8 @@ impl Sender {
         Some((epoch, sent).into())
     }
 
-    /// Returns a `compare` request if the send window has been full for too long. A manager
-    /// responds to this request even while its disk is failing.
+    /// Returns a checksum request to send if the send window has been full for too long. A manager
+    /// answers this request even while its disk is failing and it can't acknowledge records.
     fn window_probe(&self, now: Mono) -> Option<Cursor> {
         if !lock(&self.session.shared).flow.start_probe(now) {
             return None;
@@ -161,13 +163,14 @@ impl Sender {
         }
     }
 
-    /// Returns whether records are delayed, in which case states must be sent to keep the manager
-    /// up to date.
+    /// Returns whether the sending of records has fallen behind, in which case the targets' latest
+    /// states must be sent separately.
     fn is_behind(&self) -> bool {
         self.catching_up || self.reported_trouble
     }
 
-    /// Appends either states or records. Returns the position of the last record, if any was added.
+    /// Appends either target states or records to `out`. Returns the position of the last record,
+    /// if any was added.
     fn fill_results(&mut self, now: Mono, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let is_first = self.states.next_refresh().is_none();
         let is_behind = self.is_behind() || !self.has_resumed;
@@ -204,7 +207,8 @@ impl Sender {
         None
     }
 
-    /// Appends a `now` message. See [`StateQueue::take`] for the limits.
+    /// Appends a `now` message, which carries the latest states of some targets. See
+    /// [`StateQueue::take`] for the limits.
     fn push_states(&mut self, urgent_max: usize, total_max: usize, out: &mut Vec<u8>) {
         let epoch = self.session.epoch();
         let (seq, targets) = self.states.take(&self.session.agent.recorder, urgent_max, total_max);
@@ -235,8 +239,8 @@ impl Sender {
                 return None;
             }
             let Some(sent) = lock(&self.session.shared).sent.get(&range.epoch).copied() else {
-                // The manager's position is unknown. Request it immediately, unless that has
-                // already been done.
+                // We don't know which records of this epoch the manager has. Ask it now, unless we
+                // already have.
                 if !self.announced.contains(&range.epoch) {
                     self.next_keepalive = clock::mono();
                 }
@@ -271,7 +275,8 @@ impl Sender {
             _ => Follower::new(run, sent + 1),
         };
         let follower = self.follower.insert(follower);
-        // Older managers expect every epoch to start at 1, so send a gap up to the fork point.
+        // Older managers expect every epoch to start at record 1, so send a gap record for the
+        // numbers before this forked epoch begins.
         follower.give_up(after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {

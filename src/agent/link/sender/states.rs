@@ -12,7 +12,7 @@ use crate::model::{Mono, Name};
 use crate::net::link::protocol::TargetNow;
 use crate::sys::clock;
 
-/// While there is a backlog, changed states are sent at most this often.
+/// Minimum time between sending changed target states while there is a backlog of records.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// Minimum pause between sending full sets of states during a backlog. On a slow link the pause is
 /// longer, so that states use at most a fifth of the bandwidth.
@@ -23,20 +23,21 @@ const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 pub(super) struct StateQueue {
     /// Targets with an urgent change, which are sent first.
     urgent: VecDeque<Name>,
-    /// The targets that remain in the current round.
+    /// The targets whose states have yet to be sent in the current pass over all targets.
     round: VecDeque<Name>,
-    /// The sequence number up to which all changes have been sent or queued. `None` before the
-    /// first round.
+    /// The sequence number up to which all state changes have been sent or queued. `None` before
+    /// the first pass over all targets.
     queued_through: Option<u64>,
     refreshed_at: Mono,
-    /// When the current round started.
+    /// When the current pass over all targets started.
     round_started: Mono,
-    /// When the next round is due.
+    /// When the next pass over all targets is due.
     next_round: Mono,
 }
 
 impl StateQueue {
-    /// Returns when to check for changes again during a backlog, or `None` before the first round.
+    /// Returns when to look for changed target states again during a backlog, or `None` if no
+    /// states have been queued yet.
     pub fn next_refresh(&self) -> Option<Mono> {
         self.queued_through.map(|_| self.refreshed_at.after(REFRESH_INTERVAL))
     }
@@ -49,8 +50,8 @@ impl StateQueue {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Queues changed states, and starts a new round if one is due. Returns `false` without doing
-    /// anything if it is too early or there is no backlog.
+    /// Queues changed target states, and starts a new pass over all targets if one is due. Returns
+    /// `false` without doing anything if it is too early or there is no backlog.
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
@@ -68,10 +69,10 @@ impl StateQueue {
         true
     }
 
-    /// Dequeues up to `urgent_max` urgent states, then adds states from the current round up to a
-    /// total of `total_max`.
+    /// Dequeues up to `urgent_max` urgent target states, followed by non-urgent ones up to a total
+    /// of `total_max`.
     ///
-    /// Returns the sequence number at which the states are valid, and the states.
+    /// Returns the sequence number as of which the states are valid, and the states.
     pub fn take(
         &mut self,
         recorder: &Recorder,
@@ -83,8 +84,8 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // The message supersedes all records up to its sequence number, so it must account for
-        // every change up to that number.
+        // The manager treats these states as newer than all records up to `seq`, so every target
+        // that has changed by then must be sent or queued.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
@@ -97,8 +98,8 @@ impl StateQueue {
         (seq, targets)
     }
 
-    /// Queues the targets that have changed up to `seq`. Each is paired with a flag that marks its
-    /// change as urgent. The other targets are added to the current round.
+    /// Queues the targets that have changed up to `seq`. In `changed`, each target has a flag that
+    /// marks its change as urgent. Targets without the flag join the current pass over all targets.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

@@ -295,7 +295,7 @@ fn hello(session: &mut Session) -> Result<Reply, DeliveryError> {
     let name = session.client_name();
     let mut reply = session.command("EHLO", &format!("EHLO {name}"))?;
     if reply.is_permanent_failure() {
-        // If the fallback fails too, the first reply is the more informative one.
+        // If HELO fails too, report the reply to EHLO, which is more informative.
         let fallback = session.command("HELO", &format!("HELO {name}"));
         reply = fallback.ok().filter(Reply::is_success).unwrap_or(reply);
     }

@@ -23,12 +23,14 @@ const KEY_MANAGER_LEN_MAX: usize = 100;
 /// How far ahead `endsAt` is set for a firing alert; reminders renew it long before then. Without
 /// an `endsAt`, Alertmanager would resolve the alert after a short timeout ("Alerts API").
 const FIRING_FOR: Duration = Duration::from_secs(3_600);
-/// The lifetime of an agent's alert about a disconnected manager, for which it sends no reminders.
+/// How long Alertmanager keeps an agent's "manager disconnected" alert firing. Agents send no
+/// reminders to renew it.
 const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// How far a resolution is backdated to allow for clock skew. Alertmanager does not resolve an
 /// alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
-/// The lifetime of `alive` and test alerts. An `alive` alert expires after two missed reminders.
+/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. A watchdog alert expires
+/// after two missed reminders.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
 
 const JSON: &str = "application/json";
@@ -277,8 +279,8 @@ fn alertmanager(message: &Notification) -> String {
     format!("[{}]", alerts.join(","))
 }
 
-/// Builds one alert. Alertmanager identifies alerts by their labels, so the labels describe only
-/// the subject and not its state.
+/// Builds one Alertmanager alert. Alertmanager identifies alerts by their labels, so the labels
+/// name only the affected target or agent, and not its state.
 fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
     let since = event.is.since.min(message.at);
     let is_alive = event.is.condition == Condition::Alive;

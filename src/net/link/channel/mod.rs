@@ -35,8 +35,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection whose handshake has completed.
 pub struct Channel {
-    /// The peer's hello. Its ID is always verified, but its name is verified only if the link uses
-    /// a key.
+    /// The peer's hello message. The ID in it is always verified, but the name is verified only if
+    /// the link uses a key.
     pub peer: Hello,
     /// The capabilities listed in the peer's hello, if any.
     pub capabilities: Option<Capabilities>,
@@ -45,9 +45,10 @@ pub struct Channel {
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
-    /// The time at which this side sent the message that the peer's hello answers.
+    /// When this side sent the handshake message to which the peer's hello is the reply.
     pub hello_requested_at: Mono,
-    /// The time at which the peer's hello arrived. The peer read its clock during this round trip.
+    /// When the peer's hello arrived. The timestamp in that hello was taken between
+    /// `hello_requested_at` and this time.
     pub hello_received_at: Mono,
     pub reader: ChannelReader,
     pub writer: ChannelWriter,
@@ -301,7 +302,8 @@ pub(crate) fn accept_proven<T>(
 /// A connection whose handshake is in progress.
 struct Handshake {
     lines: LineReader<TimedStream>,
-    /// The session's secrets, once both openings have been exchanged. Later lines are encrypted.
+    /// The session's secrets, available once both sides have sent their first line. All later lines
+    /// are encrypted.
     secrets: Option<Secrets>,
     asked: Mono,
     heard: Mono,
@@ -312,7 +314,7 @@ impl Handshake {
         let now = clock::mono();
         stream.deadline = now.after(Duration::from_secs(HANDSHAKE_TIMEOUT_S));
         Handshake {
-            // The limit is shared between the peer's opening and its hello.
+            // One size limit covers the peer's first line and its hello together.
             lines: LineReader::new(stream, HELLO_BYTES_MAX / 2),
             secrets: None,
             asked: now,
@@ -359,7 +361,8 @@ impl Handshake {
         Err(Error::new(message))
     }
 
-    /// Converts a refusal to an error, after sending the refusal's reply, if any, to the peer.
+    /// Converts a handshake refusal to an error. If the refusal has a message for the peer, that is
+    /// sent first.
     fn or_refuse<T>(&mut self, outcome: Result<T, Refusal>) -> Result<T, Error> {
         outcome.map_err(|refusal| {
             if let Some(text) = refusal.reply {

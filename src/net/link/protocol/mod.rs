@@ -32,8 +32,8 @@ pub const VERSION: u64 = 1;
 pub const HELLO_BYTES_MAX: usize = 4 * 1024;
 /// Maximum length in bytes of a line after the handshake, before encryption (see [`encryption`]).
 pub const LINE_BYTES_MAX: usize = crate::model::record::LINE_BYTES_MAX;
-/// Maximum number of configuration bytes per message. A part still fits in a line after its quotes
-/// are escaped.
+/// Maximum number of configuration bytes per message, chosen so that the message still fits in a
+/// line after JSON escaping.
 const CONFIG_PART_BYTES: usize = 24 * 1024;
 /// Maximum number of epochs listed in one keepalive, so that it fits in a line.
 pub const EPOCHS_MAX: usize = 256;
@@ -120,7 +120,8 @@ pub struct EpochRange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     pub epoch: Epoch,
-    /// The parent epoch, which keeps the records up to `after`. The fork continues its numbering.
+    /// The epoch from which this one was split. Records up to `after` stay in that epoch, and the
+    /// new epoch continues its numbering.
     pub of: Epoch,
     pub after: u64,
 }
@@ -135,7 +136,8 @@ pub struct Cursor {
     pub seq: u64,
     /// The sequence number of one of the manager's records, for the agent to compare with its own.
     pub record: Option<u64>,
-    /// The checksum of `record`, or `None` if the manager holds a gap or summary in its place.
+    /// The checksum of `record`, or `None` if the manager no longer has the record because it was
+    /// dropped or summarised.
     pub c: Option<String>,
 }
 
@@ -155,7 +157,7 @@ pub struct Status {
     pub epochs: Vec<EpochRange>,
     /// Whether the agent has more epochs than fit in one keepalive.
     pub more: bool,
-    /// The listed epochs that are forks of another epoch.
+    /// Those of the listed epochs that were split off from another epoch after a snapshot restore.
     pub forks: Vec<Fork>,
     /// A record whose checksum the agent requests from the manager.
     pub compare: Option<Cursor>,
@@ -212,7 +214,7 @@ pub struct TargetNow {
     pub failure: Option<(FailureKind, String)>,
 }
 
-/// A configuration that a manager offers to an agent, or one part of a long configuration.
+/// A configuration that a manager sends to an agent, or one fragment of a long configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offer {
     pub revision: Revision,

@@ -21,7 +21,8 @@ const NAME_CONSTRAINTS: u8 = 30;
 const EXTENDED_KEY_USAGE: u8 = 37;
 const FOR_SERVERS: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
 
-// Key usage bits: keyCertSign, and digitalSignature, keyEncipherment or keyAgreement.
+// Masks for the key usage bits. The first is keyCertSign, and the second combines digitalSignature,
+// keyEncipherment and keyAgreement.
 const SIGNS_CERTIFICATES: u8 = 4;
 const HANDSHAKE_USAGES: u8 = 0x80 | 0x20 | 8;
 

@@ -84,7 +84,8 @@ struct Handshake<'c, 's, S> {
     reading: RecordLayer,
     transcript: Vec<u8>,
     seen: Option<Tls>,
-    /// The server's leaf certificate, until its handshake signature has been received.
+    /// The server's leaf certificate, which is kept only until the server's handshake signature
+    /// arrives.
     certificate: Vec<u8>,
     /// Whether the server's request for a client certificate was answered with an empty Certificate
     /// message.

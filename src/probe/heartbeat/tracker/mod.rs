@@ -24,7 +24,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// The saved start of the period is corrected if the wall clock has been set by more than this.
+/// If the wall clock is changed by more than this, the saved start time of the heartbeat's period
+/// is corrected.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -46,23 +47,24 @@ pub(crate) enum Call {
 }
 
 words! {
-    /// The event that started the current period.
+    /// The event that started the current wait for the job's next heartbeat.
     pub enum Origin {
         Created = "created",
         Success = "success",
         Failure = "failure",
-        /// A deadline passed, but the job may have called while this process was not listening.
+        /// A deadline passed, but the job may have sent its heartbeat while this process was not
+        /// listening.
         Unobserved = "unobserved",
     }
 }
 
 words! {
-    /// How far the current period has progressed.
+    /// How far the wait for the job's next heartbeat has progressed.
     pub enum Phase {
         Early = "early",
-        /// The call became due while this process was listening.
+        /// The heartbeat is overdue, and this process was listening when it became due.
         Late = "late",
-        /// The call became due while this process was not listening.
+        /// The heartbeat is overdue, but this process was not listening when it became due.
         Excused = "excused",
         Missed = "missed",
     }
@@ -73,7 +75,7 @@ words! {
 pub(super) struct SavedState {
     origin: Origin,
     phase: Phase,
-    /// When the current period started.
+    /// When the wait for the next heartbeat started.
     since: Wall,
     /// The exit code that came with the latest failure.
     exit_code: Option<i64>,
@@ -86,17 +88,18 @@ object_fields!(SavedState: origin, phase, since, exit_code);
 pub(super) struct Tracker {
     heartbeat: Heartbeat,
     state: SavedState,
-    /// When the current period started or, if it started in an earlier run, when the saved state
-    /// was loaded.
+    /// When the wait for the next heartbeat started. If that was before the agent restarted, this
+    /// is when the saved state was loaded.
     steady_since: Mono,
-    /// Whether the current period started in an earlier run, in which case its age must be measured
-    /// with the wall clock.
+    /// Whether the wait for the next heartbeat began before the agent restarted, in which case it
+    /// must be timed with the wall clock.
     is_restored: bool,
-    /// The age of the period at the previous poll, or `None` before the first poll of this run.
+    /// How long the tracker had been waiting for a heartbeat at the previous poll, or `None` before
+    /// this process's first poll.
     polled_age: Option<Duration>,
     /// Whether a failure has arrived since the previous poll.
     has_unreported_failure: bool,
-    /// Whether a call has changed the result since the previous poll.
+    /// Whether a request from the job has changed the heartbeat's result since the previous poll.
     has_news: bool,
 }
 
@@ -156,8 +159,8 @@ impl Tracker {
         self.advance(has_listener, now);
         self.has_news = false;
         if std::mem::take(&mut self.has_unreported_failure) {
-            // A success that directly followed the failure must not hide it, so leave the success
-            // for the next poll.
+            // If the job reported a success right after the failure, report the failure now and the
+            // success at the next poll.
             self.has_news = self.state.origin != Origin::Failure;
             return Some(self.reported_failure());
         }
@@ -173,13 +176,14 @@ impl Tracker {
         Some(Failure { why: FailureKind::Local, text: unknown_because.to_string() })
     }
 
-    /// Returns whether a call has changed the result since the previous poll.
+    /// Returns whether a request from the job has changed the heartbeat's result since the previous
+    /// poll.
     pub fn has_news(&self) -> bool {
         self.has_news
     }
 
-    /// Returns the time until a poll would change the state, or `None` if only a call can change
-    /// it.
+    /// Returns the time until a poll would change the heartbeat's state, or `None` if only a
+    /// request from the job can change it.
     pub fn next_change_in(&self, now: Moment) -> Option<Duration> {
         if self.has_news {
             return Some(Duration::ZERO);
@@ -196,11 +200,12 @@ impl Tracker {
         self.state.origin == Origin::Failure || self.state.phase == Phase::Missed
     }
 
-    /// Returns the time since the current period started.
+    /// Returns how long the tracker has been waiting for the next heartbeat.
     fn age(&self, now: Moment) -> Duration {
         let steady_age = now.steady.since(self.steady_since);
         if self.is_restored {
-            // The steady clock guarantees a deadline even if the wall clock is now in the past.
+            // Also use the monotonic clock, so that the deadline still arrives if the wall clock
+            // has been set back.
             steady_age.max(now.wall.since(self.state.since))
         } else {
             steady_age

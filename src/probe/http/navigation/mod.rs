@@ -25,7 +25,8 @@ const SHOWN_URL_BYTES_MAX: usize = 100;
 const DEFAULT_HEADERS: [(&str, &str); 3] =
     [("User-Agent", "tcpmon"), ("Accept", "*/*"), ("Accept-Encoding", "identity")];
 
-/// The result of a check. A success has a note if the final page was not fetched.
+/// The result of an HTTP check. On success, it holds an explanation if the probe stopped before the
+/// final page.
 pub(super) type Verdict = Result<Option<String>, Failure>;
 
 /// What the probe does after a response.
@@ -36,7 +37,7 @@ pub(super) enum Next {
     Finish(Verdict),
 }
 
-/// A reason for not following a redirect that is unrelated to the site's health.
+/// A reason why the agent can't follow a redirect even though the site may be healthy.
 #[derive(Clone, Copy)]
 pub(super) enum Obstacle {
     OtherHost,
@@ -210,7 +211,7 @@ impl<'a> Navigation<'a> {
         if self.is_rewritten { "GET" } else { &self.check.method }
     }
 
-    /// Returns whether the check accepts `status`.
+    /// Returns whether the HTTP check treats `status` as a success.
     pub(super) fn accepts(&self, status: u16) -> bool {
         let listed = &self.check.status[..];
         let patterns = if listed.is_empty() { &StatusPattern::DEFAULT } else { listed };
@@ -330,7 +331,7 @@ impl<'a> Navigation<'a> {
         self.explain(failure)
     }
 
-    /// Appends the redirects that led to `failure` to its text.
+    /// Adds the redirects that the probe followed to the text of `failure`.
     pub(super) fn explain(&self, mut failure: Failure) -> Failure {
         if let Some(url) = &self.redirected {
             let redirects = match self.history.len() {

@@ -15,7 +15,8 @@ use http_framing::ResponseDecoder;
 
 /// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
-/// The first word of a failure text whose subject is the server. See [`with_address`].
+/// The first word of failure messages such as `returned 502 Bad Gateway`, which form a sentence
+/// with the server's address. See [`with_address`].
 const RETURNED: &str = "returned";
 
 /// The action that the caller must perform next.

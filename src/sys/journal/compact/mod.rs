@@ -23,7 +23,8 @@ use crate::model::{Name, Sample, Wall};
 use crate::sys::files::{self, disk};
 use crate::sys::log;
 
-/// An interval that is more than this many times the average one counts as a pause.
+/// The time between two results counts as a pause in probing if it exceeds the average by this
+/// factor.
 const PAUSE_FACTOR: u64 = 3;
 /// Compaction must shrink a segment to less than this fraction of its size to be worthwhile.
 const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
@@ -98,15 +99,18 @@ struct Compactor<'u> {
     window: Window,
 }
 
-/// Results that are summarised together, and the lines in between.
+/// A time window of results that are summarised together, and the other lines that occur between
+/// them.
 #[derive(Default)]
 struct Window {
     from: Wall,
     kept: Vec<Piece>,
     rows: Vec<(Name, Vec<(Wall, u64)>)>,
-    /// The index in `rows` of each target's current series.
+    /// For each target, the index in `rows` of the series of successful results that is being
+    /// collected.
     series_index: HashMap<Name, usize>,
-    /// How often each target has started a new series because of a failure.
+    /// For each target, how often a failure has ended one series of successful results and started
+    /// another.
     restarts: HashMap<Name, u32>,
 }
 
@@ -136,8 +140,8 @@ impl<'u> Compactor<'u> {
         let is_in_flight = self.under_way.iter().any(|part| part.contains(span.seq));
         match Record::parse(line).map(|record| record.body) {
             Ok(Body::Result(sample)) => {
-                // The manager needs such a reply to count the unanswered requests before it as
-                // lost.
+                // Keep the first ping or DNS reply after a failure, because the manager needs it to
+                // count the earlier unanswered requests as lost packets.
                 let reveals_loss =
                     sample.lost_datagrams().is_some() && self.failing.contains(&sample.target);
                 self.track_failure(&sample);
@@ -157,7 +161,8 @@ impl<'u> Compactor<'u> {
         self.window.kept.push(Piece::Line(String::from_utf8_lossy(line).into_owned()));
     }
 
-    /// Tracks consecutive failures, and ends the target's series if necessary.
+    /// Tracks a target's consecutive failures, and ends its current series of summarised successes
+    /// if necessary.
     fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
@@ -199,7 +204,8 @@ impl<'u> Compactor<'u> {
         window.rows[index].1.push((sample.at, sample.us));
     }
 
-    /// Writes the current window and starts a new one.
+    /// Writes the summaries and preserved lines of the current time window, and starts a new
+    /// window.
     fn flush(&mut self) {
         let window = std::mem::take(&mut self.window);
         let sums = window.rows.into_iter().map(|(target, mut results)| {
@@ -217,8 +223,8 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // There are at least as many sequence numbers as series, so every batch gets a
-                    // line.
+                    // Each summary line needs its own sequence number. There are at least as many
+                    // numbers as series of results, so every batch gets a line.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;
@@ -257,7 +263,8 @@ fn batches(mut rest: &[TargetSummary]) -> Vec<&[TargetSummary]> {
     batches
 }
 
-/// Returns whether a result at `next` follows `results` after a pause.
+/// Returns whether the time between the last of `results` and `next` is long enough to count as a
+/// pause in probing.
 fn is_after_pause(results: &[(Wall, u64)], next: Wall) -> bool {
     let (Some(first), Some(last)) = (results.first(), results.last()) else {
         return false;

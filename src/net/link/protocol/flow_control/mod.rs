@@ -46,7 +46,8 @@ pub struct SendWindow {
     /// The number of sent bytes that are known to have arrived.
     arrived: u64,
     batches: VecDeque<Batch>,
-    /// The unanswered window probe, if any: when it was sent, and the last batch before it.
+    /// The request that was sent to test a stalled send window, if it is still unanswered: when it
+    /// was sent, and the last batch before it.
     probe: Option<(Mono, Batch)>,
 }
 
@@ -86,8 +87,8 @@ impl SendWindow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last [`SendWindow::mark`]. No pending acknowledgement
-    /// covers them.
+    /// Returns the number of bytes sent since the last [`SendWindow::mark`]. These bytes follow the
+    /// last record, so no pending acknowledgement will confirm them.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
     }

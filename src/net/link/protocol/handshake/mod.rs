@@ -91,7 +91,8 @@ impl Side {
     }
 }
 
-/// The first stage of the handshake: this side's opening line and its ephemeral secret key.
+/// The first stage of the handshake: the first line that this side sends, and its ephemeral secret
+/// key.
 pub struct Opening {
     side: Side,
     key: Option<Key>,
@@ -100,7 +101,7 @@ pub struct Opening {
 }
 
 impl Opening {
-    /// Creates the opening for `side`. `secret` must be 32 fresh random bytes.
+    /// Creates the first handshake message for `side`. `secret` must be 32 fresh random bytes.
     ///
     /// Only the initiator's line includes the key's ID and the `agent` name, which the responder
     /// uses to look up the key.
@@ -156,7 +157,7 @@ pub struct Secrets {
     pub opener: CipherState,
     opening: Opening,
     their_public: [u8; 32],
-    /// The transcript: both opening lines, the initiator's first.
+    /// The handshake transcript: the initiator's first line, followed by the responder's.
     openings: Vec<u8>,
 }
 
@@ -242,7 +243,7 @@ pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
     }
 }
 
-/// Returns the protocol version of an opening line if it differs from ours.
+/// Returns the protocol version in the peer's first line if it differs from ours.
 ///
 /// The rest of the line is not validated, because another version may use other fields.
 fn other_version(line: &[u8]) -> Option<u64> {
@@ -253,8 +254,8 @@ fn other_version(line: &[u8]) -> Option<u64> {
     value.get("version")?.u64().filter(|version| *version != VERSION)
 }
 
-/// Looks up the key that the initiator's opening refers to. Returns `None` if neither side uses a
-/// key.
+/// Looks up the pre-shared key that the initiator's first message refers to. Returns `None` if
+/// neither side uses a key.
 ///
 /// `keys` is `None` if this side uses no key, and empty if none of its keys is still valid.
 pub fn select_key(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal> {
