@@ -124,10 +124,10 @@ impl SiteRecords {
                 }
                 run.apply_path(path, at, offset_ms, &mut self.outages);
             }
-            Body::Skip { why: SkipReason::Stall, .. } => {
-                if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT {
-                    self.outages.push(SiteOutage::new(pause, SiteCause::Unknown));
-                }
+            Body::Skip { why: SkipReason::Stall, .. }
+                if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT =>
+            {
+                self.outages.push(SiteOutage::new(pause, SiteCause::Unknown));
             }
             _ => {}
         }
@@ -250,7 +250,29 @@ impl Run {
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
         let last = self.last.after(spacing.saturating_mul(lost_count));
         let has_missed_probe = next.first > last.after(interval);
-        has_missed_probe.then_some(last.after(spacing))
+        let due_at = last.after(spacing);
+        if has_missed_probe && next.first.since(due_at) >= RESTART_MAX {
+            return Some(due_at);
+        }
+
+        // A reboot proves an outage even between two probes. The run stopped at some time between
+        // its last record and the boot, so the midpoint has the smallest error.
+        if let Some(booted_at) = self.rebooted_at(next).filter(|at| *at >= last) {
+            return Some(last.after(booted_at.since(last) / 2).min(due_at));
+        }
+        has_missed_probe.then_some(due_at)
+    }
+
+    /// Returns when the host booted, if it did so between this run and the `next` one.
+    fn rebooted_at(&self, next: &Run) -> Option<Wall> {
+        let (boot, booted_at) = next.boot.as_ref().filter(|(id, _)| !id.is_empty())?;
+        let has_rebooted = match &self.boot {
+            Some((previous_boot, _)) => previous_boot != boot,
+            // This run's start record was deleted or not read, but the boot time also reveals a
+            // reboot.
+            None => *booted_at >= self.last,
+        };
+        has_rebooted.then_some(*booted_at)
     }
 
     /// Returns the outages that make up the gap from `stopped_at` to the `next` run.
@@ -259,24 +281,18 @@ impl Run {
         if gap.until.since(gap.from) < RESTART_MAX {
             return Vec::new();
         }
-        let Some((boot, booted_at)) = next.boot.as_ref().filter(|(id, _)| !id.is_empty()) else {
+        if next.boot.as_ref().is_none_or(|(id, _)| id.is_empty()) {
             return vec![SiteOutage::new(gap, SiteCause::Unknown)];
-        };
-        let has_rebooted = match &self.boot {
-            Some((previous_boot, _)) => previous_boot != boot,
-            // This run's start record was deleted or not read, but the boot time also reveals a
-            // reboot.
-            None => *booted_at >= self.last,
-        };
-        if !has_rebooted {
-            return vec![SiteOutage::new(gap, SiteCause::Agent)];
         }
-        if *booted_at <= gap.from || gap.until.since(*booted_at) <= BOOT_MAX {
+        let Some(booted_at) = self.rebooted_at(next) else {
+            return vec![SiteOutage::new(gap, SiteCause::Agent)];
+        };
+        if booted_at <= gap.from || gap.until.since(booted_at) <= BOOT_MAX {
             return vec![SiteOutage::new(gap, SiteCause::Host)];
         }
         vec![
-            SiteOutage::new(Span { until: *booted_at, ..gap }, SiteCause::Host),
-            SiteOutage::new(Span { from: *booted_at, ..gap }, SiteCause::Agent),
+            SiteOutage::new(Span { until: booted_at, ..gap }, SiteCause::Host),
+            SiteOutage::new(Span { from: booted_at, ..gap }, SiteCause::Agent),
         ]
     }
 }
@@ -294,6 +310,7 @@ pub(super) fn run_timeline(
     let lost = Vec::from(Spans::new(lost.copied().collect()));
 
     let mut running = Vec::new();
+    let mut unfinished = Vec::new();
     let mut outages: Vec<SiteOutage> =
         histories.iter().flat_map(|records| &records.outages).copied().collect();
     for (index, run) in runs.iter().enumerate() {
@@ -318,8 +335,23 @@ pub(super) fn run_timeline(
 
         running.extend(subtract(Span { from: run.first, until: end }, &lost));
         for fault in run.lan.iter().chain(&run.line) {
-            outages.push(SiteOutage { until: fault_end, ..*fault });
+            unfinished.push(SiteOutage { until: fault_end, ..*fault });
         }
     }
+    outages.extend(&unfinished);
+    let bridges: Vec<SiteOutage> =
+        unfinished.iter().filter_map(|fault| bridge_restart(fault, &outages)).collect();
+    outages.extend(bridges);
     SiteTimeline { running: Spans::new(running).into(), outages }
+}
+
+/// Returns the time from the end of a run, during which `fault` was still ongoing, until the next
+/// run detected the same fault. Returns `None` if it did not do so promptly.
+fn bridge_restart(fault: &SiteOutage, outages: &[SiteOutage]) -> Option<SiteOutage> {
+    let resumed = outages.iter().find(|next| {
+        next.cause == fault.cause
+            && next.from > fault.until
+            && next.from.since(fault.until) < SIGNIFICANT
+    })?;
+    Some(SiteOutage { from: fault.until, until: resumed.from, ..*fault })
 }

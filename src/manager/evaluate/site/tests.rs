@@ -154,6 +154,16 @@ fn a_gap_between_runs_is_an_outage_of_the_host_or_the_agent() {
             |s| _ = s.start(250, "b", 20).resume(250, 10).resume(250, 60),
             "host 105-250",
         ),
+        (
+            "a reboot between two probes",
+            |s| _ = s.start_idle(220, "b", 20).resume(220, 300),
+            "host 150-220",
+        ),
+        (
+            "a reboot that delayed a probe only slightly",
+            |s| _ = s.start_idle(165, "b", 5).resume(165, 60),
+            "host 130-165",
+        ),
         ("it had no targets", |s| _ = s.start_idle(900, "a", 1_400), ""),
         (
             "the manager saw it go",
@@ -234,6 +244,14 @@ fn faults_of_the_path_last_from_their_first_sign_until_they_are_lifted() {
                 s.path(300, None, Some(105)).path(310, None, None);
             },
             "lan 105-310",
+        ),
+        (
+            "the agent is restarted meanwhile",
+            |s| {
+                s.path(130, None, Some(105)).probe(130, 200).start(203, "a", 703);
+                s.path(230, None, Some(205)).path(300, None, None);
+            },
+            "line 105-300",
         ),
         (
             "the power fails meanwhile",
