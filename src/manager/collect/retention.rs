@@ -91,6 +91,12 @@ impl Shared {
         }
     }
 
+    /// Returns whether the histories take up at least half of the limit.
+    pub(crate) fn is_history_half_full(&self) -> Result<bool> {
+        let total: u64 = self.usages()?.values().map(|usage| usage.bytes).sum();
+        Ok(total >= self.history_limit / 2)
+    }
+
     /// Reports that the records of `agent` could not be stored, and frees a segment if the disk has
     /// been full for a long time. The agent keeps its records in the meantime.
     pub fn handle_storage_error(&self, agent: &Name, error: &Error) {

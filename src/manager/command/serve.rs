@@ -13,6 +13,7 @@ use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{control_client, control_server, status};
 use crate::manager::history::pruning::prune_catalogue;
+use crate::manager::history::site_archiver;
 use crate::manager::runtime::Core;
 use crate::manager::runtime::accept_agents;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
@@ -206,6 +207,9 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
         core.options.listen.map(|addr| accept_agents::start(core, addr)).transpose()?;
     let http_on = access.map(|access| web::start(core, access)).transpose()?;
     core.set_http_address(http_on);
+    if http_on.is_none() {
+        site_archiver::start(core)?;
+    }
     // Accept commands only after binding, because invitations and heartbeat URLs contain these
     // addresses.
     control_server::listen(core);

@@ -9,6 +9,7 @@ mod daily_stats;
 pub(crate) mod pruning;
 pub mod report;
 pub mod scope;
+pub(crate) mod site_archiver;
 pub(crate) mod sites;
 pub mod trends;
 pub mod uptime;

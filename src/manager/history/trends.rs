@@ -41,7 +41,7 @@ const RECORDS_PER_EPOCH: usize = 2_000;
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
 /// The maximum number of state changes kept per agent and target. Without a limit, an agent could
 /// exhaust memory.
-const CHANGES_MAX: usize = 1_000;
+pub(super) const CHANGES_MAX: usize = 1_000;
 const DAY: Duration = Duration::from_secs(86_400);
 const COUNTERS_FILE: &str = "counters.json";
 /// The windows for which uptime is shown, as a label and a length in days.

@@ -1,0 +1,67 @@
+//! Saves the timelines of sites before their records are deleted, for a manager without `--http`.
+//!
+//! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Without it, they
+//! have to be replayed, so that is done rarely, and only once the histories approach their limit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::scope::Scope;
+use super::trends::CHANGES_MAX;
+use super::window::HistoryWindow;
+use crate::base::error::Result;
+use crate::manager::runtime::Core;
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+use crate::model::stats::ResultAccumulator;
+use crate::model::stats::charts::Series;
+use crate::sys::clock;
+use crate::sys::threads::{self, STACK_BYTES};
+
+/// How long the first replay waits after the start, so that agents can deliver their backlogs.
+const FIRST_DELAY: Duration = Duration::from_secs(60);
+const PAUSE_MIN: Duration = Duration::from_secs(3600);
+/// The pause after a replay lasts at least this multiple of the replay's duration.
+const PAUSE_FACTOR: u32 = 200;
+
+/// Discards probe statistics, because the timelines of sites don't depend on them.
+#[derive(Default)]
+struct NoStatistics;
+
+impl ResultAccumulator for NoStatistics {
+    fn add(&mut self, _at: Wall, _now: Wall, _answered_us: Option<u64>, _is_estimate: bool) {}
+}
+
+/// Spawns the thread that saves the timelines.
+pub(crate) fn start(core: &Arc<Core>) -> Result<()> {
+    let core = Arc::clone(core);
+    threads::start("sites", STACK_BYTES, move || run(&core))?;
+    Ok(())
+}
+
+fn run(core: &Core) {
+    clock::sleep(FIRST_DELAY);
+    loop {
+        let started = clock::mono();
+        if let Err(error) = save_if_needed(core) {
+            core.report_failure(error.to_string());
+        }
+        clock::sleep(PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR));
+    }
+}
+
+/// Replays the histories and saves the timelines, unless there is still plenty of space for records.
+pub(super) fn save_if_needed(core: &Core) -> Result<()> {
+    if core.fleet_path().is_none() || !core.is_history_half_full()? {
+        return Ok(());
+    }
+    let fleet = core.fleet();
+    let now = core.now();
+    let window = Span { from: Series::Days.begins(now), until: now };
+    let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
+    let mut past: HistoryWindow<NoStatistics> =
+        HistoryWindow::read(core.data(), &fleet, scope, now, |_, _, _, _| {})?;
+    past.update_timelines(now);
+    past.connections.extend(core.site_contexts(now));
+    past.sites_to_save(now).save(core.data())
+}
