@@ -506,17 +506,38 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the availability within `window` of the fleet's sites, in fleet file order, followed
-    /// by those that have left the fleet but were monitored then.
-    pub(crate) fn sites(&self, window: Span, now: Wall) -> Vec<SiteReport> {
+    /// by those that have left the fleet but were monitored then. Each covers only the time for
+    /// which it belonged to `part`.
+    pub(crate) fn sites(&self, window: Span, part: &Selection, now: Wall) -> Vec<SiteReport> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
             self.walks.keys().filter(|name| !current.contains(name)).collect();
         former.sort();
 
-        let report = |name: &Name| SiteReport::new(name.clone(), &self.site(name, now), window);
+        let report = |name: &Name| self.site_report(name, window, part, now);
         let mut sites: Vec<SiteReport> = current.into_iter().map(report).collect();
         sites.extend(former.into_iter().map(report).filter(|site| site.uptime.known_ms > 0));
         sites
+    }
+
+    fn site_report(&self, agent: &Name, window: Span, part: &Selection, now: Wall) -> SiteReport {
+        let periods = self.site_periods(agent, part);
+        let periods = periods.without(&self.scope.catalogue.interruptions(agent));
+        SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
+    }
+
+    /// Returns when an agent's site belonged to `part`. A group has a site while the agent is its
+    /// member or probes one of its targets. At other times, the name may be another customer's.
+    fn site_periods(&self, agent: &Name, part: &Selection) -> Spans {
+        if !part.has_only_groups() {
+            return Spans::new(vec![Span::ALL]);
+        }
+        let mut periods = Vec::from(self.scope.catalogue.membership(part, agent));
+        for row in self.rows.iter().filter(|row| row.agent == *agent) {
+            let selected = self.selected_spans(&row.target, part);
+            periods.extend(self.expected_from(&row.target, agent).intersection(&selected).iter());
+        }
+        Spans::new(periods)
     }
 
     /// Returns the timeline of an agent's site as of `now`. For the time whose records were deleted,

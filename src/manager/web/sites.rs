@@ -11,6 +11,7 @@ use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::manager::history::sites::{SiteReport, newest_outages};
 use crate::model::alert::{Change, Subject};
+use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 
 /// Maximum number of site outages on the page.
@@ -22,7 +23,7 @@ pub fn recent(view: &View) -> Vec<SiteReport> {
         return Vec::new();
     }
     let window = Span { from: view.now.before(RECENT), until: view.now };
-    view.trends.lock_data().past.sites(window, view.now)
+    view.trends.lock_data().past.sites(window, &Selection::default(), view.now)
 }
 
 /// Returns the HTML notes on the availability and the packet loss of an agent's site.

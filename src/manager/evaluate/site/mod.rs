@@ -204,6 +204,12 @@ impl SiteTimeline {
         self.outages.iter().filter_map(|outage| outage.within(span)).collect()
     }
 
+    /// Returns the timeline with an unknown state outside of `periods`.
+    pub fn restricted(self, periods: &Spans) -> SiteTimeline {
+        let outages = periods.iter().flat_map(|span| self.outages_within(span)).collect();
+        SiteTimeline { running: Spans::new(self.running).intersection(periods).into(), outages }
+    }
+
     /// Returns a timeline that equals `self` before `at`, and `later` from then on.
     pub fn spliced(&self, at: Wall, later: &SiteTimeline) -> SiteTimeline {
         let before = Span { from: Wall(0), until: at };

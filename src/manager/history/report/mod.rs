@@ -215,7 +215,7 @@ pub(crate) fn build(
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
-    let mut sites = past.sites(window, evaluated_at);
+    let mut sites = past.sites(window, part, evaluated_at);
     sites.retain(|site| {
         // An agent that is in a group now may have been at another customer's site then.
         let is_selected = if part.has_only_groups() {

@@ -3,9 +3,13 @@
 use std::path::PathBuf;
 
 use super::*;
+use crate::manager::history::site_archiver;
+use crate::manager::runtime::Core;
+use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
 use crate::model::stats::charts::Charts;
 use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
+use crate::sys::clock::simulated as time;
 
 const DAY: u64 = 86_400;
 
@@ -145,5 +149,59 @@ fn outages_outlive_their_records() {
         if report.deleted.iter().all(|(_, from)| *from >= ago(450 * S)) {
             break;
         }
+    }
+}
+
+#[test]
+fn a_manager_without_http_saves_outages_once_its_history_is_half_full() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(NOW.0 as i64);
+    for (history_limit, is_saved) in [(1 << 30, false), (4_096, true)] {
+        let data = tempfile::tempdir().unwrap();
+        let data = data.path();
+        troubled_history(data, 4_096);
+        made::note(data);
+        let options = ManagerOptions { history_limit, ..ManagerOptions::of_test(data) };
+        let core = Core::assemble(options, None).unwrap();
+        std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
+        core.load(&data.join("fleet.json")).unwrap();
+        site_archiver::save_if_needed(&core).unwrap();
+
+        let saved = std::fs::read_to_string(data.join("sites.json")).unwrap_or_default();
+        assert_eq!(saved.contains(r#""line""#) && saved.contains(r#""host""#), is_saved, "{saved}");
+    }
+}
+
+/// Returns a fleet file in which `attic` probes `web` for `group`, or one without that agent.
+fn customer_fleet(group: Option<&str>) -> String {
+    let Some(group) = group else {
+        return r#"{"agents":[{"name":"cellar","address":"127.0.0.1:2"}]}"#.to_string();
+    };
+    format!(
+        r#"{{"agents":[{{"name":"attic","address":"127.0.0.1:1"}}],
+            "groups":[{{"name":"{group}","agents":["attic"]}}],
+            "targets":[{{"name":"web","address":"w:80","group":"{group}"}}]}}"#
+    )
+}
+
+#[test]
+fn a_site_has_only_the_outages_from_its_time_in_the_group_or_the_fleet() {
+    let data = tempfile::tempdir().unwrap();
+    troubled_history(data.path(), ONE_SEGMENT);
+    made::note(data.path());
+    let mut fleet = Fleet::default();
+    for (seconds, group) in [(2_000, Some("acme")), (700, None), (500, Some("bolt"))] {
+        let next = parse_fleet(customer_fleet(group).as_bytes(), KeyRule::Waived).unwrap();
+        fleet = Fleet { catalogue: fleet.catalogue.updated(&next, ago(seconds * S)), ..next };
+    }
+
+    for (group, expected) in [
+        (None, &["line 900-800", "host 500-450"][..]),
+        (Some("acme"), &["line 900-800"][..]),
+        (Some("bolt"), &["host 500-450"][..]),
+    ] {
+        let part = group.map(|group| Selection::of_group(&made::name(group))).unwrap_or_default();
+        let report = run_selected(data.path(), &fleet, Span { from: SINCE, until: NOW }, &part);
+        assert_eq!(site_outages(&report, "attic"), expected, "{group:?}");
     }
 }

@@ -376,6 +376,30 @@ impl Catalogue {
         selected.any(|group| self.members(group, period).any(|member| member == agent))
     }
 
+    /// Returns the periods between an agent's removal from the fleet and its return.
+    pub(crate) fn interruptions(&self, agent: &Name) -> Spans {
+        let present: Vec<Span> = self.presence(agent).map(|(span, _)| span).collect();
+        let gaps = present.windows(2).map(|pair| Span { from: pair[0].until, until: pair[1].from });
+        Spans::new(gaps.collect())
+    }
+
+    /// Returns the periods in which `agent` belonged to a group in `part`, without forgotten ones.
+    pub(crate) fn membership(&self, part: &Selection, agent: &Name) -> Spans {
+        let mut spans = Vec::new();
+        for (group, members) in &self.groups {
+            if !part.matches((agent, Some(group))) {
+                continue;
+            }
+            let from = self.forgotten_names.get(group).copied().unwrap_or_default();
+            for (era, agents) in eras(Some(members)) {
+                if agents.contains(agent) {
+                    spans.extend(era.overlap(Span { from, until: NEVER }));
+                }
+            }
+        }
+        Spans::new(spans)
+    }
+
     fn is_in_any_group(&self, agent: &Name, period: Span) -> bool {
         self.groups.keys().any(|group| self.members(group, period).any(|member| member == agent))
     }
