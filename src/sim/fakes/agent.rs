@@ -28,7 +28,9 @@ pub struct SimAgent {
     agent: Arc<Agent>,
     /// Probes in flight, with their completion times and results.
     probes: Vec<(Mono, Job, Sample)>,
-    /// Reference pings in flight, with their completion times and outcomes.
+    /// Finished probes whose results the agent has not recorded yet.
+unrecorded: Vec<Sample>,
+/// Reference pings in flight, with their completion times and outcomes.
     pings: Vec<(Mono, HopPing, HopReply)>,
     /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
@@ -46,7 +48,7 @@ impl SimAgent {
         let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
-        Ok(SimAgent { agent, probes, pings: Vec::new(), is_exhausted: false })
+        Ok(SimAgent { agent, probes, unrecorded: Vec::new(), pings: Vec::new(), is_exhausted: false })
     }
 
     /// Returns the epochs that the agent holds, with the current one last.
@@ -129,17 +131,15 @@ impl SimAgent {
         mut probe: impl FnMut(&Target) -> Finding,
         mut ping: impl FnMut(&HopPing) -> HopReply,
     ) -> Vec<Sample> {
-        let (now, mut recorded) = (clock::mono(), Vec::new());
+        let now = clock::mono();
         self.probes.sort_by_key(|probe| probe.0);
         while self.probes.first().is_some_and(|probe| probe.0 <= now) {
             let (_, job, sample) = self.probes.remove(0);
             self.agent.prober.handle_result(&job, sample.clone());
-            // Not if the target was removed meanwhile.
-            let states =
-                self.agent.recorder.states(std::slice::from_ref(&sample.target), u64::MAX).1;
-            recorded.extend(Some(sample).filter(|s| states.iter().any(|now| now.at == s.at)));
+            self.unrecorded.push(sample);
         }
         self.exchange_pings(&mut ping);
+let recorded = self.take_recorded();
         while let Some(job) = self.agent.prober.take() {
             if self.is_exhausted {
                 self.agent.prober.skip_for_lack_of_resources(&job);
@@ -156,6 +156,26 @@ impl SimAgent {
         let spool = &self.agent.recorder.spool;
         while spool.due().is_some_and(|at| at <= now) {
             spool.turn();
+        }
+        recorded
+    }
+
+    /// Takes the results that have become the latest of their targets. An unanswered result is only
+    /// recorded once its cause is known, and a result of a removed target never is.
+    fn take_recorded(&mut self) -> Vec<Sample> {
+        if self.unrecorded.is_empty() {
+            return Vec::new();
+        }
+        let names: Vec<Name> = self.unrecorded.iter().map(|sample| sample.target.clone()).collect();
+        let mut recorded: Vec<Sample> = Vec::new();
+        for state in self.agent.recorder.states(&names, u64::MAX).1 {
+            let mut samples = self.unrecorded.iter();
+            let index = samples.position(|sample| sample.target == state.target && sample.at == state.at);
+            let Some(index) = index else { continue };
+            let mut later = self.unrecorded.split_off(index);
+            recorded.push(later.remove(0));
+            self.unrecorded.retain(|earlier| earlier.target != state.target);
+            self.unrecorded.extend(later);
         }
         recorded
     }
