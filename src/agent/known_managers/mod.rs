@@ -27,7 +27,7 @@ use crate::sys::log;
 /// Maximum number of managers for which records are retained.
 pub const MANAGERS_MAX: usize = 8;
 /// Maximum number of forks per manager. See [`rollbacks`].
-const FORKS_MAX: usize = 100;
+pub const FORKS_MAX: usize = 100;
 /// Maximum number of managers with read-only keys.
 pub const READERS_MAX: usize = 4;
 

@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use crate::agent::known_managers::KnownManagers;
+use crate::agent::known_managers::{FORKS_MAX, KnownManagers};
 use crate::agent::recorder;
 use crate::agent::rollbacks::{self, ForkSearch};
 use crate::agent::spool::RunPart;
@@ -31,6 +31,10 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
+/// The number of forks from which a run is no longer forked only to fill a manager's gap. The
+/// remaining forks are reserved for snapshot rollbacks, which end the session if none is left.
+const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
+
 
 /// State shared by a session's reader and writer threads.
 #[derive(Default)]
@@ -189,7 +193,8 @@ impl Session {
 
         let managers = lock(&self.agent.managers);
         let acknowledged = managers.acknowledged(self.serial, epoch);
-        let (run, _) = managers.origin_of(epoch);
+                let (run, _) = managers.origin_of(epoch);
+        let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
         // A cursor of 0 during a search means that the manager's disk has failed. The manager then
@@ -212,9 +217,14 @@ impl Session {
             }
         }
 
-        let seq =
-            if search.is_forked { search.last_common } else { cursor.seq.min(part.range.last) };
-        if search.is_forked {
+                // A snapshot preserves a run's first record. If even that record differs, the manager has a
+        // gap or summary for records that were deleted here and have reappeared, for example after
+        // a power cut. This can affect any number of runs at once.
+        let is_refill = !is_current && search.last_common == 0;
+        let should_fork = search.is_forked && (may_refill || !is_refill);
+        let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
+        if should_fork {
+
             self.fork(epoch, seq, is_current)?;
         }
         self.agent.update_progress(epoch, |managers| {

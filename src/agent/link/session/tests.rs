@@ -2,6 +2,7 @@
 //! acknowledgements.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 
 use crate::agent::simulated::{SimAgent, SimSession};
@@ -234,11 +235,11 @@ fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
     assert_eq!((known.epoch, known.last), (Some(epoch), last));
 }
 
-#[test]
-fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
-    let (_time, _disk) = (time::start(1), disk::start());
+/// Adds earlier runs of one record each to the spool. Each run's number is also its epoch.
+fn write_earlier_runs(runs: Range<u64>) {
     let id = connected_agent().0.hello().id;
-    for run in 2..302 {
+    for run in runs {
+
         let epoch = Epoch(run);
         let base = SegmentHeader::new(id, epoch, run);
         let mut spool = Appender::new(Path::new("/a/spool"), base, 1 << 20);
@@ -247,8 +248,35 @@ fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
         record.write(&mut line);
         spool.add(&line, record.span(), None);
         spool.write().unwrap();
-        spool.sync().unwrap();
+                spool.sync().unwrap();
     }
+}
+
+#[test]
+fn gaps_for_many_runs_that_have_reappeared_do_not_lock_a_manager_out() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let runs = 2..152;
+    write_earlier_runs(runs.clone());
+    let (agent, mut session) = connected_agent();
+    for run in runs {
+        let gap_checksum = Some("00000000".to_string());
+        let cursor = Cursor { epoch: Epoch(run), seq: 1, record: Some(1), c: gap_checksum };
+        let message = Message::Resume(vec![cursor]).line();
+        session.receive(message.as_bytes().trim_ascii_end()).unwrap();
+    }
+
+    // A snapshot rollback must still get its fork.
+    let current = agent.epoch();
+    let cursor = Cursor { record: Some(agent.last() + 3), ..(current, 0).into() };
+    let forks = resume(&mut session, cursor).forks;
+    assert_eq!(forks.len(), super::REFILL_FORKS_MAX + 1);
+    assert_eq!(forks.last().map(|fork| fork.of), Some(current));
+}
+
+#[test]
+fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    write_earlier_runs(2..302);
     let (mut agent, mut session) = connected_agent();
     let (mut resumed, mut sent) = (Vec::new(), Vec::new());
     for second in 0..20 {
