@@ -12,9 +12,12 @@ use crate::sim::host::BEGINS_MS;
 
 /// A fault that lasts this long must appear in the report.
 const REPORTED_FROM: Duration = Duration::from_secs(60);
-/// The report may be wrong for this long around the start or end of any fault. It is the time
-/// between two pings, plus the longest probe interval and the timeout.
-const EDGE: Duration = Duration::from_secs(28);
+/// The report may be wrong for this long around the start or end of any fault. It is the longest
+/// probe interval plus the timeout, with a little to spare.
+const EDGE: Duration = Duration::from_secs(20);
+/// The longest time between two pings of a reference point.
+const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
+
 
 type Checked = Result<(), String>;
 
@@ -71,8 +74,12 @@ fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
             let cause = site_cause(report, at);
             let is_down = is_reported_down(report, server, at);
             has_appeared |= is_down || cause.is_some();
-            let must_be_right = is_settled(world, at) && is_visible_for_long(world, server, at);
-            if must_be_right && !is_right(world, server, at, cause, is_down) {
+                        let is_unreported = !is_down && cause.is_none();
+            if !is_settled(world, at) || (is_unreported && may_be_unreported(world, server, at)) {
+                continue;
+            }
+            if !is_right(world, server, at, cause, is_down) {
+
                 let at = seconds(wall(at));
                 let name = &server.name;
                 return Err(format!("at {at}, {name} down: {is_down}, site down: {cause:?}"));
@@ -119,6 +126,24 @@ fn is_right(
 fn is_settled(world: &World, at: Mono) -> bool {
     let edges = world.faults.iter().flat_map(|fault| [fault.from, fault.until]);
     edges.into_iter().all(|edge| edge.since(at).max(at.since(edge)) > EDGE)
+}
+
+/// Returns whether a server's own fault may be absent from the report at `at`, because a fault of
+/// the site has hidden it.
+fn may_be_unreported(world: &World, server: &Server, at: Mono) -> bool {
+    if world.obstacle(server.object, at).is_some_and(|object| object <= Object::Line) {
+        return false;
+    }
+    is_recovering(world, at) || !is_visible_for_long(world, server, at)
+}
+
+/// Returns whether a fault of the site has ended so recently that no failure needs to have counted
+/// since. The next ping ends the fault, and only the probes after that ping count.
+fn is_recovering(world: &World, at: Mono) -> bool {
+    let interval = Duration::from_secs(world.interval_s);
+    let delay = interval.min(PING_INTERVAL_MAX) + interval;
+    let mut site_faults = world.faults.iter().filter(|fault| fault.object <= Object::Line);
+    site_faults.any(|fault| (fault.until..=fault.until.after(delay)).contains(&at))
 }
 
 /// Returns whether the obstacle on the way to `server` remains the nearest one for a minute around
