@@ -29,6 +29,9 @@ const LASTS: Duration = Duration::from_secs(1_000);
 /// Results decide what was before them, but no longer ago than this.
 const DECIDED_WITHIN: Duration = Duration::from_secs(180);
 const LOADED_WITHIN: Duration = Duration::from_secs(3);
+/// The longest time from an agent's first success to the one that confirms the recovery. It is two
+/// of the longest intervals, because a port's connection budget may not allow any rechecks.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(40);
 
 type Found = Result<(), String>;
 
@@ -199,7 +202,7 @@ impl Run {
             // If it left the fleet meanwhile, people heard only of its second part. While it flapped, several
             // outages were told as one.
             own.iter().any(|of| of.contains(told.from))
-                && own.iter().any(|of| of.until == told.until)
+                && own.iter().any(|of| is_announced_end(event, of.until))
         } else {
             own.iter().any(|of| of.overlap(told).is_some())
         };
@@ -239,6 +242,18 @@ impl Run {
         }
         Ok(())
     }
+}
+
+/// Returns whether an outage that ends at `until` in a report matches the recovery in `event`.
+///
+/// The times must be equal, unless an agent still saw the target as down when the message was sent.
+/// That agent's first success may turn out to precede those of the agents that confirmed sooner.
+fn is_announced_end(event: &AlertEvent, until: Wall) -> bool {
+    let announced = event.is.since;
+    if event.agents.iter().all(|agent| agent.state != "down") {
+        return until == announced;
+    }
+    until > event.was.since && (announced.before(CONFIRMED_WITHIN)..=announced).contains(&until)
 }
 
 fn devices_of(report: &Report) -> impl Iterator<Item = &TargetReport> {

@@ -29,8 +29,8 @@ pub struct SimAgent {
     /// Probes in flight, with their completion times and results.
     probes: Vec<(Mono, Job, Sample)>,
     /// Finished probes whose results the agent has not recorded yet.
-unrecorded: Vec<Sample>,
-/// Reference pings in flight, with their completion times and outcomes.
+    unrecorded: Vec<Sample>,
+    /// Reference pings in flight, with their completion times and outcomes.
     pings: Vec<(Mono, HopPing, HopReply)>,
     /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
@@ -48,7 +48,13 @@ impl SimAgent {
         let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
-        Ok(SimAgent { agent, probes, unrecorded: Vec::new(), pings: Vec::new(), is_exhausted: false })
+        Ok(SimAgent {
+            agent,
+            probes,
+            unrecorded: Vec::new(),
+            pings: Vec::new(),
+            is_exhausted: false,
+        })
     }
 
     /// Returns the epochs that the agent holds, with the current one last.
@@ -139,7 +145,7 @@ impl SimAgent {
             self.unrecorded.push(sample);
         }
         self.exchange_pings(&mut ping);
-let recorded = self.take_recorded();
+        let recorded = self.take_recorded();
         while let Some(job) = self.agent.prober.take() {
             if self.is_exhausted {
                 self.agent.prober.skip_for_lack_of_resources(&job);
@@ -170,7 +176,8 @@ let recorded = self.take_recorded();
         let mut recorded: Vec<Sample> = Vec::new();
         for state in self.agent.recorder.states(&names, u64::MAX).1 {
             let mut samples = self.unrecorded.iter();
-            let index = samples.position(|sample| sample.target == state.target && sample.at == state.at);
+            let index =
+                samples.position(|sample| sample.target == state.target && sample.at == state.at);
             let Some(index) = index else { continue };
             let mut later = self.unrecorded.split_off(index);
             recorded.push(later.remove(0));

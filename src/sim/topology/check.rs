@@ -18,7 +18,6 @@ const EDGE: Duration = Duration::from_secs(20);
 /// The longest time between two pings of a reference point.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 
-
 type Checked = Result<(), String>;
 
 pub fn compare(world: &World, report: &Report) -> Checked {
@@ -74,12 +73,11 @@ fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
             let cause = site_cause(report, at);
             let is_down = is_reported_down(report, server, at);
             has_appeared |= is_down || cause.is_some();
-                        let is_unreported = !is_down && cause.is_none();
+            let is_unreported = !is_down && cause.is_none();
             if !is_settled(world, at) || (is_unreported && may_be_unreported(world, server, at)) {
                 continue;
             }
             if !is_right(world, server, at, cause, is_down) {
-
                 let at = seconds(wall(at));
                 let name = &server.name;
                 return Err(format!("at {at}, {name} down: {is_down}, site down: {cause:?}"));

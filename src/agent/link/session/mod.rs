@@ -35,7 +35,6 @@ const OUTBOX_MAX: usize = 64;
 /// remaining forks are reserved for snapshot rollbacks, which end the session if none is left.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
-
 /// State shared by a session's reader and writer threads.
 #[derive(Default)]
 pub(crate) struct SessionState {
@@ -193,7 +192,7 @@ impl Session {
 
         let managers = lock(&self.agent.managers);
         let acknowledged = managers.acknowledged(self.serial, epoch);
-                let (run, _) = managers.origin_of(epoch);
+        let (run, _) = managers.origin_of(epoch);
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
@@ -217,14 +216,13 @@ impl Session {
             }
         }
 
-                // A snapshot preserves a run's first record. If even that record differs, the manager has a
+        // A snapshot preserves a run's first record. If even that record differs, the manager has a
         // gap or summary for records that were deleted here and have reappeared, for example after
         // a power cut. This can affect any number of runs at once.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
         let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
         if should_fork {
-
             self.fork(epoch, seq, is_current)?;
         }
         self.agent.update_progress(epoch, |managers| {

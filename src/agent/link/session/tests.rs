@@ -239,7 +239,6 @@ fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
 fn write_earlier_runs(runs: Range<u64>) {
     let id = connected_agent().0.hello().id;
     for run in runs {
-
         let epoch = Epoch(run);
         let base = SegmentHeader::new(id, epoch, run);
         let mut spool = Appender::new(Path::new("/a/spool"), base, 1 << 20);
@@ -248,7 +247,7 @@ fn write_earlier_runs(runs: Range<u64>) {
         record.write(&mut line);
         spool.add(&line, record.span(), None);
         spool.write().unwrap();
-                spool.sync().unwrap();
+        spool.sync().unwrap();
     }
 }
 
