@@ -560,16 +560,18 @@ pub(crate) mod in_probe {
     };
 }
 
-/// Types that no current interface uses.
+/// Types that are no longer used, and are kept only for backward compatibility.
 mod removed {
-    /// What an appender did with lines that were written but not yet synced.
+    /// Whether the journal writer kept or discarded the lines that it had written but not yet
+    /// fsynced.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Unsynced {
         Kept,
         LetGo,
     }
 
-    /// Bytes that a script expects. `Expect` now has one list for each [`Place`].
+    /// Bytes that a check's script expects in a response. Superseded by `Expect`, which has one
+    /// list for each [`Place`].
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub struct Pattern {
         pub bytes: Vec<u8>,

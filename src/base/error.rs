@@ -123,7 +123,8 @@ impl<T, E: Into<Box<Source>>> Context<T> for std::result::Result<T, E> {
     }
 }
 
-/// The non-generic part of [`Context::context`], which is compiled only once.
+/// Wraps `source` in an error that names `operation`. This is the non-generic part of
+/// [`Context::context`], so it is compiled only once.
 fn wrap(operation: &str, source: Box<Source>) -> Error {
     let kind = ErrorKind::classify(&*source);
     let message = format!("{operation}: {}", tidy_os_message(&source.to_string()));

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 /// Delay after the first failure, before jitter.
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
-/// Maximum delay, before jitter. It is short because it adds to the duration of every reported
-/// outage.
+/// Maximum delay before reconnecting, excluding jitter. It is short because any delay makes a
+/// reported outage look longer.
 const DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// Returns the delay before the next attempt, given the number of consecutive failures.

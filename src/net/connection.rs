@@ -32,7 +32,7 @@ pub struct Connection {
     pub certificate: Vec<u8>,
     /// The set of cipher suites to offer in the TLS handshake.
     pub(crate) offer: Offer,
-    /// Whether the server rejected `offer`.
+    /// Whether the server rejected the cipher suites that we offered in the TLS handshake.
     pub(crate) is_offer_refused: bool,
     tls: Option<Box<TlsSession>>,
 }
@@ -176,7 +176,7 @@ pub(crate) fn evaluate_tls(
     Err(failure)
 }
 
-/// Fails if the certificate has a problem that `rule` does not tolerate.
+/// Fails if the certificate has a problem that is not allowed under `rule`.
 fn check_certificate(certificate: &Certificate, rule: CertRule) -> Result<(), Failure> {
     let (why, problem) = match (rule, certificate.flaw, certificate.trust) {
         (CertRule::Warn, ..) => return Ok(()),

@@ -41,7 +41,7 @@ pub struct ConnectionLimiter {
 
 struct State {
     slots: Slots,
-    /// The connection in each slot, by slot ID.
+    /// The peer address and socket of each admitted connection, by slot ID.
     peers: HashMap<u64, (SocketAddr, Weak<TcpStream>)>,
     log: LogLimit,
 }

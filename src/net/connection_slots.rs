@@ -16,8 +16,8 @@ use crate::model::Mono;
 
 /// Maximum number of trusted addresses that are remembered. This is enough for a large fleet.
 const TRUSTED_MAX: usize = 1000;
-/// How long a connection must be idle before an address with about as many idle connections can
-/// evict it. Even a distant peer responds within this time.
+/// The minimum idle time before a connection can be evicted in favour of an address that has about
+/// as many idle connections as its own address does. Even a distant peer responds within this time.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The slots that are in use, and the addresses that may use the reserved ones.
@@ -38,7 +38,8 @@ struct Slot {
     id: u64,
     source: IpAddr,
     is_reserved: bool,
-    /// When we started waiting for the peer, or `None` while the peer is waiting for us.
+    /// When we started waiting for the peer to send data, or `None` while the peer is waiting for
+    /// us.
     idle_since: Option<Mono>,
 }
 
@@ -46,7 +47,7 @@ struct Slot {
 #[derive(Debug, PartialEq, Eq)]
 pub struct SlotGrant {
     pub id: u64,
-    /// The ID of the slot that was evicted to free this one, if any.
+    /// The slot ID of the connection that was evicted to make room, if any.
     pub evicted: Option<u64>,
 }
 
@@ -55,7 +56,8 @@ impl Slots {
         Slots { open_max, reserved_max, taken: Vec::new(), trusted: VecDeque::new(), last_id: 0 }
     }
 
-    /// Acquires a slot, which starts out idle. Returns `None` if none is free or can be evicted.
+    /// Acquires a slot for a new connection, which initially counts as idle. Returns `None` if no
+    /// slot is free and no connection can be evicted.
     pub fn acquire(&mut self, peer: IpAddr, now: Mono) -> Option<SlotGrant> {
         let source = source(peer);
         if self.trusted.contains(&source) {
@@ -114,7 +116,8 @@ impl Slots {
         Some(SlotGrant { id: self.last_id, evicted })
     }
 
-    /// Returns the ID of the slot that `newcomer` may evict from a full pool, if there is one.
+    /// Returns the slot ID of the connection to evict from a full pool to make room for `newcomer`,
+    /// or `None` if no connection may be evicted.
     fn choose_victim(&self, is_reserved: bool, newcomer: IpAddr, now: Mono) -> Option<u64> {
         let pool = self.taken.iter().filter(|slot| slot.is_reserved == is_reserved);
         let idle = pool.filter_map(|slot| Some((slot, slot.idle_since?)));

@@ -169,7 +169,8 @@ mod socket {
         fs::set_permissions(&socket_path, Permissions::from_mode(0o600)).context(operation)?;
 
         let accept = move || {
-            // Capture the directory and its lock, so that they live as long as the listener.
+            // Move the directory and its lock into the closure, so that they live as long as the
+            // listener.
             let _in_use = &fallback_dir;
             listener
                 .accept()

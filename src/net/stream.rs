@@ -17,8 +17,9 @@ const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
 /// Limits how many reads [`TimedStream::finish`] spends on discarding input.
 const FINISH_READS_MAX: u32 = 64;
 
-/// How far the socket's read timeout may exceed the deadline. Tolerating this saves a system call in
-/// each of several quick reads, and is less than one tick of most kernels.
+/// How far past the deadline the socket's read timeout may extend. This slack avoids a system call
+/// to reset the timeout before each of several quick reads, and is shorter than one timer tick on
+/// most kernels.
 const READ_TIMEOUT_SLACK: Duration = Duration::from_millis(2);
 /// The number of bytes that fit into the send buffer of a new socket on any system.
 const NEW_SOCKET_CAPACITY: usize = 1024;

@@ -21,7 +21,7 @@ type CaSources = Vec<(PathBuf, Option<SystemTime>)>;
 
 #[derive(Default)]
 struct Cache {
-    /// The state of the trust store that `paths` is valid for.
+    /// The CA files and their modification times when the cached results were computed.
     sources: CaSources,
     /// The validation results, by the digest of the chain.
     paths: HashMap<[u8; 32], CertPath>,

@@ -9,8 +9,8 @@ use super::child_process;
 use super::threads::lock;
 use crate::model::{Mono, Wall};
 
-/// How far the wall clock must move relative to the monotonic clock before the boot time is read
-/// again, in milliseconds.
+/// The boot time is read again if the wall clock shifts by at least this many milliseconds relative
+/// to the monotonic clock.
 const SHIFT_MS_MIN: u64 = 400;
 
 /// The boot time that was last read from the kernel.

@@ -12,7 +12,7 @@ use crate::base::error::{Context, Result};
 
 /// How long an idle pool thread waits for a job before it exits.
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// The stack size for threads of which there are only a few.
+/// The default stack size, for kinds of thread that exist only in small numbers.
 ///
 /// Only the pages that are touched use memory. The system resolver keeps its buffers on the stack,
 /// and parsing maximally nested JSON needs over 64 KiB in a debug build.
@@ -43,13 +43,15 @@ pub fn start(
     start_job(name, stack_bytes, Box::new(work))
 }
 
-/// The non-generic part of [`start`], which avoids a copy of std's large spawning code per closure.
+/// Spawns a thread for a boxed closure. This is the non-generic part of [`start`], so that std's
+/// large spawning code is compiled only once.
 fn start_job(name: &str, stack_bytes: usize, work: Task) -> Result<Thread> {
     #[cfg(test)]
     if crate::sys::clock::simulated::is_on() {
         return Ok(Thread(None));
     }
-    // Unoptimized code keeps every temporary on the stack, and needs several times as much of it.
+    // Unoptimized code keeps every temporary on the stack, so debug builds need a stack that is
+    // several times larger.
     let stack_bytes = if cfg!(debug_assertions) { 4 * stack_bytes } else { stack_bytes };
     let builder = Builder::new().name(name.to_string()).stack_size(stack_bytes);
     let handle = builder.spawn(work).context(|| format!("start the thread {name}"))?;

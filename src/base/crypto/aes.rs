@@ -135,7 +135,8 @@ fn substitute(&[a, b, c, d, e, f, g, h]: &Slices) -> Slices {
     let y = [a ^ b ^ g, c ^ d ^ g ^ h, c ^ e ^ h, b ^ c ^ g ^ h];
     let sum = |a: Half, b: Half| [a[0] ^ b[0], a[1] ^ b[1], a[2] ^ b[2], a[3] ^ b[3]];
     let both = sum(x, y);
-    // The term of the norm that depends only on `x`.
+    // The inverse is computed by dividing by the byte's norm. This is the term of the norm that
+    // depends only on `x`.
     let square = [x[1] ^ x[2], x[0], x[0] ^ x[1] ^ x[3], x[0] ^ x[1]];
     let inverse = inverse(sum(product(y, both), square));
     let [e, f, g, h] = product(x, inverse);

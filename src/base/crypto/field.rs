@@ -197,7 +197,8 @@ pub fn number<const N: usize>(bytes: &[u8]) -> Number<N> {
     limbs
 }
 
-/// The non-generic part of [`number`], which is compiled only once.
+/// Fills `limbs` from little-endian bytes. This is the non-generic part of [`number`], so it is
+/// compiled only once.
 fn fill(limbs: &mut [u64], bytes: &[u8]) {
     for (limb, bytes) in limbs.iter_mut().zip(bytes.chunks(8)) {
         *limb = bytes.iter().rfold(0, |limb, byte| limb << 8 | u64::from(*byte));

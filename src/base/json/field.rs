@@ -47,7 +47,8 @@ pub fn at_most<T: Field>(key: &str, value: T, max: u64) -> Result<T, String> {
     Ok(value)
 }
 
-/// The non-generic part of [`at_most`], which is compiled only once.
+/// Fails if `size` exceeds `max`. This is the non-generic part of [`at_most`], so it is compiled
+/// only once.
 fn check_size(key: &str, size: u64, max: u64) -> Result<(), String> {
     if size > max {
         return Err(format!("{key} is beyond its limit: {size}, at most {max}"));
@@ -93,7 +94,8 @@ impl Object<'_> {
         self
     }
 
-    /// Writes all fields of `object`, which must serialize as a non-empty object, into this one.
+    /// Copies all fields of `object` into the object being written. `object` must serialize as a
+    /// non-empty JSON object.
     pub fn flatten(&mut self, object: &impl Field) -> &mut Self {
         let json = object.json();
         self.next().push_str(&json[1..json.len() - 1]);
@@ -179,8 +181,8 @@ impl<T: Field> Field for Vec<T> {
     }
 }
 
-/// Missing elements are read as 0 and extra ones are ignored, because other releases may write a
-/// different number of them.
+/// When an array is read, missing elements become 0 and extra ones are ignored, because other
+/// releases may write a different number of elements.
 impl<const COUNT: usize> Field for [u64; COUNT] {
     fn read(value: &Value<'_>) -> Result<[u64; COUNT], String> {
         let mut numbers = Vec::read(value)?.into_iter();

@@ -1,4 +1,5 @@
-//! The custom HTTP headers of a check or a receiver. All of their values are treated as secrets.
+//! The custom HTTP headers of a check or an alert receiver. All header values are treated as
+//! secrets.
 
 use super::{Environment, Secret, Template};
 use crate::base::text::http::{is_header_value, is_token};
@@ -6,7 +7,7 @@ use crate::base::text::http::{is_header_value, is_token};
 /// Maximum number of custom headers in one request.
 pub(crate) const HEADERS_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 128;
-/// Maximum length of a value. Common servers reject longer header lines.
+/// Maximum length of a header value. Common servers reject longer header lines.
 const VALUE_BYTES_MAX: usize = 8192;
 
 /// A header as it is written in a configuration.
@@ -24,7 +25,7 @@ pub(crate) struct SecretHeader {
 }
 
 impl HeaderTemplate {
-    /// Validates a name and a value. The error quotes neither.
+    /// Validates a header's name and value. The error message includes neither of them.
     pub(crate) fn new(name: &str, value: &str) -> Result<HeaderTemplate, String> {
         check_header(name, value)?;
         Ok(HeaderTemplate { name: name.to_string(), value: value.parse()? })
@@ -43,7 +44,7 @@ impl HeaderTemplate {
 }
 
 impl SecretHeader {
-    /// Validates a name and a value. The error quotes neither.
+    /// Validates a header's name and value. The error message includes neither of them.
     pub(crate) fn new(name: &str, value: &str) -> Result<SecretHeader, String> {
         check_header(name, value)?;
         Ok(SecretHeader { name: name.to_string(), value: Secret::new(value) })

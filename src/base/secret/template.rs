@@ -6,7 +6,8 @@ use std::str::FromStr;
 use super::{HIDDEN, Secret, split_user_info};
 use crate::base::units::percent_encode;
 
-/// Looks up an environment variable. The programs pass `sys::environment::variable`.
+/// A function that looks up an environment variable. Outside tests, it is
+/// `sys::environment::variable`.
 pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A possibly secret value as it is written in a configuration.
@@ -31,7 +32,8 @@ impl std::error::Error for MissingVariable {}
 impl FromStr for Template {
     type Err = String;
 
-    /// Checks the syntax of the variable references. The error does not quote the text.
+    /// Checks the syntax of the variable references. The error message does not include the text,
+    /// which may be secret.
     fn from_str(text: &str) -> Result<Template, String> {
         match parse_parts(text) {
             Some(_) => Ok(Template(text.to_string())),

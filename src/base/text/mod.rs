@@ -42,7 +42,7 @@ pub fn escape_lines(text: &str) -> String {
     text.split('\n').map(escape).collect::<Vec<_>>().join("\n")
 }
 
-/// Sanitizes a frame of the live view that another process rendered.
+/// Sanitizes a screenful of terminal output that another process rendered for the live view.
 ///
 /// Newlines and the sequences that set colours, move the cursor home or erase text are preserved.
 /// All other control characters are escaped.

@@ -63,7 +63,7 @@ impl<'z> LocalTime<'z> {
         format!("{} {}", self.date(), self.minute())
     }
 
-    /// Formats the time with seconds only if they are not zero. A time in UTC has the form
+    /// Formats the time, omitting the seconds if they are zero. A time in UTC has the form
     /// `2026-12-01T22:03Z`, on which scripts may rely.
     pub fn compact(self) -> String {
         if self.zone_label() == UTC {

@@ -49,7 +49,7 @@ struct Rules {
     initial: Offset,
     /// The Unix time of each transition and the offset that it introduces, oldest first.
     transitions: Vec<(i64, Offset)>,
-    /// The rule that applies from the last transition onwards.
+    /// The POSIX `TZ` rule that applies after the zone's last listed transition.
     footer: Option<Rule>,
 }
 
@@ -67,13 +67,14 @@ static UTC_OFFSET: Offset = Offset { seconds: 0, label: Cow::Borrowed(UTC) };
 /// The time between two transitions, during which a zone's offset is constant.
 #[derive(Debug, Clone, Copy)]
 struct Era<'z> {
-    /// The Unix time of the transition that started the era.
+    /// The Unix time at which this UTC offset took effect.
     from_s: i64,
     offset: &'z Offset,
 }
 
 impl Offset {
-    /// Creates an offset. The label is derived from the offset unless `abbreviation` is a word.
+    /// Creates a UTC offset. Its label is `abbreviation` if that is a word, and is otherwise
+    /// derived from `seconds`.
     fn new(seconds: i64, abbreviation: &str) -> Offset {
         let is_word = (1..=ABBREVIATION_LEN_MAX).contains(&abbreviation.len())
             && abbreviation.bytes().all(|b| b.is_ascii_alphabetic());
@@ -134,7 +135,8 @@ impl Zone {
         Zone::new(name, Rules { initial, transitions: Vec::new(), footer: Some(rule) })
     }
 
-    /// Validates a zone from the fleet file. The error describes the expected syntax.
+    /// Validates the name or rule of a time zone in the fleet file. The error describes the
+    /// expected syntax.
     pub fn check(text: &str) -> Result<String, String> {
         text.parse::<Zone>().map(|_| text.to_string())
     }
@@ -201,7 +203,8 @@ impl Zone {
         Wall((earliest_s.max(0) as u64).saturating_mul(1000))
     }
 
-    /// Returns the eras that might contain the local time `local_s`, newest first.
+    /// Returns the periods of constant UTC offset that might contain the local time `local_s`,
+    /// newest first.
     fn eras_around(&self, local_s: i64) -> impl Iterator<Item = Era<'_>> {
         let newest = self.era_at(local_s + OFFSET_MAX_S);
         std::iter::successors(Some(newest), move |era| {
@@ -209,7 +212,7 @@ impl Zone {
         })
     }
 
-    /// Returns the era that contains the Unix time `at_s`.
+    /// Returns the period of constant UTC offset that contains the Unix time `at_s`.
     fn era_at(&self, at_s: i64) -> Era<'_> {
         let Some(rules) = &self.rules else {
             return Era { from_s: i64::MIN, offset: &UTC_OFFSET };

@@ -22,7 +22,8 @@ impl Zone {
         })
     }
 
-    /// Describes the input of [`Zone::parse_timestamp`], for an error message.
+    /// Returns a description of the formats that [`Zone::parse_timestamp`] accepts, for use in
+    /// error messages.
     pub(crate) fn describe_timestamp(&self) -> String {
         let example = if self.name() == UTC { "2026-12-01T22:00Z" } else { "2026-12-01 22:00" };
         format!("a time in {self} such as \"{example}\"")
@@ -58,7 +59,7 @@ impl Zone {
             (time, day @ ("today" | "yesterday")) => (day, time),
             parts => parts,
         };
-        // If the time is in UTC, the relative day is also determined in UTC.
+        // If the time is given in UTC, then `today` and `yesterday` also refer to UTC days.
         let is_utc = time.ends_with(['Z', 'z']) || time.ends_with(UTC);
         let today = if is_utc { Zone::default().local(now).date() } else { self.local(now).date() };
         let date = if day.eq_ignore_ascii_case("today") {

@@ -70,7 +70,7 @@ impl Rule {
         }
     }
 
-    /// Returns the era that contains the Unix time `at_s`.
+    /// Returns the period of constant UTC offset that contains the Unix time `at_s`.
     pub fn era_at(&self, at_s: i64) -> Era<'_> {
         let mut latest = Era { from_s: i64::MIN, offset: &self.standard };
         let Some(dst) = &self.dst else { return latest };
@@ -80,7 +80,7 @@ impl Rule {
             let start_s = dst.start.local(year) - self.standard.seconds;
             let end_s = dst.end.local(year) - dst.offset.seconds;
             for (from_s, offset) in [(start_s, &dst.offset), (end_s, &self.standard)] {
-                // With year-round DST, each end coincides with the next start, which takes
+                // If DST lasts all year, it ends and restarts at the same instant. The start takes
                 // precedence.
                 if (latest.from_s..=at_s).contains(&from_s) {
                     latest = Era { from_s, offset };

@@ -7,7 +7,7 @@ use super::posix::Rule;
 use super::{OFFSET_MAX_S, Offset, Rules};
 
 const HEADER_LEN: usize = 44;
-/// The offset of the six counts within the header.
+/// The byte offset of the six count fields in a TZif header.
 const COUNTS_AT: usize = 20;
 /// The length of a local time type record.
 const TYPE_LEN: usize = 6;

@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-/// The scope of an address, ordered from nearest to farthest.
+/// How far away an IP address is. Variants are ordered from nearest to farthest.
 ///
-/// A response proves only that the network works up to that scope: a home router still responds
-/// while its internet connection is down.
+/// A response proves only that the network works up to the responder's scope: a home router still
+/// responds while its internet connection is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AddressScope {
     /// One of this host's own addresses.

@@ -27,7 +27,8 @@ pub(crate) fn percent_decode_leniently(text: &str) -> Option<String> {
     percent_decode(&escaped)
 }
 
-/// Percent-encodes only the bytes that are not visible ASCII, and so can't appear in a request line.
+/// Percent-encodes every byte that is not visible ASCII, because such bytes can't appear in an HTTP
+/// request line. Other bytes are unchanged.
 pub(crate) fn encode_non_ascii(bytes: &[u8]) -> String {
     let mut output = String::new();
     for &byte in bytes {

@@ -3,7 +3,7 @@
 use super::HttpUrl;
 use super::percent::encode_non_ascii;
 
-/// The reason that a reference does not lead to an HTTP URL.
+/// The reason why a URL reference could not be resolved to an HTTP URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum JoinError {
     OtherScheme,

@@ -30,7 +30,7 @@ pub(crate) use command::run as run_program;
 pub(crate) use route::Route;
 pub(crate) use webhook::Webhook;
 
-/// A message to deliver, with the details that only e-mail needs.
+/// A notification to deliver, with the extra details that are needed to send it by e-mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
     pub(crate) message: Notification,
@@ -144,7 +144,7 @@ impl Delivery<'_> {
     }
 
     fn read_webhook_file(&self, file: &str, format: &PayloadFormat) -> Result<Endpoint<HttpUrl>> {
-        // If this is a URL, a "file not found" error would reveal it.
+        // Reject a URL here, because a "file not found" error would print it, and it may be secret.
         if file.contains("://") {
             return Err(Error::new("\"webhook_file\" is a URL instead of a path: use \"webhook\""));
         }

@@ -16,7 +16,8 @@ use crate::sys::clock;
 
 const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"];
 
-/// Connects to servers according to the `proxy` key of a receiver or an export.
+/// Connects to servers, either directly or through the proxy that is configured for an alert
+/// receiver or an export.
 pub(crate) struct Route<'a> {
     resolver: &'a Resolver,
     environment: Environment<'a>,

@@ -72,9 +72,9 @@ fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> 
     Some(HttpUrl { target: target.into(), ..url.clone() })
 }
 
-/// Returns the status codes with which a service rejects a request permanently. Except for 410
-/// (RFC 9110, section 15.5.11), other receivers may return the same codes temporarily, for example
-/// while restarting behind a proxy.
+/// Returns the HTTP status codes that the given service uses to reject a request permanently. These
+/// differ by service: only 410 is always permanent (RFC 9110, section 15.5.11), and other receivers
+/// may return the rest temporarily, for example while restarting behind a proxy.
 fn refusals(format: &PayloadFormat) -> PermanentStatuses {
     match format {
         // Discord restricts clients that repeat invalid requests (see "Rate Limits").

@@ -33,7 +33,7 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub struct DialResult {
     /// The connection, which inherits the deadline that was passed to [`dial`].
     pub outcome: Result<TimedStream, Failure>,
-    /// The address that decided the outcome, or `None` if no address was tried.
+    /// The address whose success or failure is reported, or `None` if no address was tried.
     pub addr: Option<SocketAddr>,
     /// An address that was tried before `addr` and did not respond in time.
     pub slow: Option<SocketAddr>,
@@ -43,8 +43,8 @@ pub struct DialResult {
     pub dns: Option<Duration>,
     /// The duration of the successful attempt.
     pub connect: Option<Duration>,
-    /// The time spent between retries or waiting for `slow`. It is not part of the target's
-    /// latency.
+    /// The time spent pausing between retries or waiting for an unresponsive address. It does not
+    /// count towards the target's latency.
     pub paused: Duration,
     /// Whether the last attempt failed because this host is out of descriptors, ports or memory.
     pub exhausted: bool,
@@ -83,8 +83,8 @@ impl DialResult {
         }
     }
 
-    /// Records the attempt that determined the outcome of a round. `timeout` is only used in the
-    /// error message.
+    /// Records the decisive connection attempt from one pass over the host's addresses. `timeout`
+    /// is only used in the error message.
     fn record_attempt(
         &mut self,
         attempt: Attempt,
@@ -126,7 +126,8 @@ pub(crate) struct FilteredAddresses {
     pub(crate) refusals: Vec<String>,
 }
 
-/// Resolves `address` before `deadline`, and checks its addresses of `family` against `reach`.
+/// Resolves `address` before `deadline`, keeps the IP addresses of `family`, and splits them into
+/// those that `reach` allows and those that it forbids.
 pub(crate) fn resolve_allowed(
     resolver: &Resolver,
     reach: &AddressFilter,
@@ -258,7 +259,8 @@ fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Replaces an error whose number has a second meaning for IPv6 destinations.
+/// Replaces an ambiguous error from an IPv6 connection attempt with a specific message. Other
+/// errors are returned unchanged.
 fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
     let SocketAddr::V6(addr) = addr else { return error };
     match error.kind() {
@@ -266,7 +268,8 @@ fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
         io::ErrorKind::AddrNotAvailable if lacks_ipv6_source_address((*addr).into()) => {
             io::Error::other("this host has no IPv6 address to connect from")
         }
-        // For other addresses, this error means that the route is a blackhole.
+        // This error means that the interface is missing only if the address is link-local.
+        // Otherwise it indicates a blackhole route.
         io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => io::Error::other(
             "a link-local address can't be reached without an interface, as in [fe80::7%eth0]",
         ),

@@ -16,7 +16,8 @@ use crate::model::script::preset::{
 const REPLY_BYTES_MAX: usize = 4096;
 /// Maximum number of bytes kept of a MySQL server's greeting.
 const MYSQL_GREETING_BYTES_MAX: usize = 512;
-/// Maximum number of packets sent to a MySQL server. A login inside TLS takes three.
+/// Maximum number of packets that are sent to a MySQL server. Logging in over TLS takes three
+/// packets.
 const ANSWERS_MAX: u32 = 6;
 
 /// The header that makes an HTTP server close after its response (RFC 9112, 9.6).
@@ -27,7 +28,7 @@ const SSH_VERSION_LINE: &[u8] = b"\nSSH-";
 pub(crate) const POSTGRES_AUTHENTICATED: &[u8] = b"R\0\0\0\x08\0\0\0\0";
 const POSTGRES_TERMINATE: &[u8] = b"X\0\0\0\x04";
 
-/// What the caller has to do next.
+/// The caller's next action in closing a connection gracefully.
 #[derive(Debug, PartialEq, Eq)]
 pub enum CloseStep {
     /// Send these bytes.
@@ -45,12 +46,13 @@ struct LineProtocol {
     greetings: &'static [&'static str],
     /// The line that ends a session. It is sent after a complete greeting or reply.
     goodbye: &'static str,
-    /// The command that ends a session. If a script sends it, no further goodbye is needed.
+    /// The command that ends a session. If the check's script has already sent it, nothing more is
+    /// sent before closing.
     verb: &'static [u8],
 }
 
-/// RFC 4253, 4.2. OpenSSH recognizes a software name that starts with `Probe-`, and ends the
-/// connection without logging an error.
+/// The SSH version exchange (RFC 4253, 4.2). If the client's software name starts with `Probe-`,
+/// OpenSSH ends the connection without logging an error.
 const SSH: LineProtocol =
     LineProtocol { greetings: &["SSH-"], goodbye: "SSH-2.0-Probe-tcpmon\r\n", verb: b"SSH-" };
 
@@ -68,7 +70,8 @@ const LINE_PROTOCOLS: [LineProtocol; 4] = [
 #[derive(Debug, Default)]
 pub struct GracefulClose {
     protocol: Protocol,
-    /// The server's first bytes, and later its reply to the last request.
+    /// The first bytes received from the server or, once a request has been sent, the reply to the
+    /// latest request.
     received: Vec<u8>,
     has_sent: bool,
     /// Whether the server sent a greeting that must be answered before closing.
@@ -85,7 +88,8 @@ enum Protocol {
     Lines(&'static LineProtocol),
     MySql(MySql),
     Postgres,
-    /// The server closes after its response. Closing earlier could abort its work.
+    /// The server will close the connection after its response. If we closed it first, the server
+    /// might abort the request.
     AwaitingClose,
     /// The session has ended, or can be ended by simply closing the connection.
     Other,
@@ -112,7 +116,8 @@ impl GracefulClose {
     fn identify(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
         self.protocol = match protocol_of(&self.received) {
-            // In these protocols, any data that the client has sent serves as its greeting.
+            // If the client has already sent data, that counts as its answer to the server's
+            // greeting, so no further answer is needed.
             Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
             Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
             protocol => protocol,
@@ -174,8 +179,8 @@ impl GracefulClose {
         !matches!(self.protocol, Protocol::Banner | Protocol::AwaitingClose | Protocol::Other)
     }
 
-    /// Returns whether the goodbye depends on the server's replies, so that it replaces the final
-    /// `send` steps of a script.
+    /// Returns whether the messages that end the session depend on the server's replies. If so,
+    /// they are sent instead of the final `send` steps of the check's script.
     pub fn overrides_script_goodbye(&self) -> bool {
         matches!(self.protocol, Protocol::MySql(_))
     }
@@ -232,7 +237,8 @@ fn protocol_of(received: &[u8]) -> Protocol {
         }
     }
     match received {
-        // A packet's length and sequence number, then the protocol version.
+        // A MySQL greeting starts with the packet's length and sequence number, followed by
+        // protocol version 10.
         [_, _, 0, 0, 10, ..] => {
             let mut server = MySql::default();
             server.record_received(received);
@@ -317,8 +323,8 @@ impl MySql {
         self.packet_start.clear();
     }
 
-    /// Reads the SSL flag from the greeting. The server's version string is followed by a
-    /// connection ID of 4 bytes, a scramble of 9, and the capabilities.
+    /// Returns whether the MySQL server's greeting advertises TLS. The capability flags follow the
+    /// version string, a 4-byte connection ID and 9 bytes of authentication challenge.
     fn offers_tls(&self) -> bool {
         let Some(version_len) = self.greeting.iter().skip(5).position(|byte| *byte == 0) else {
             return false;
@@ -334,10 +340,11 @@ impl MySql {
         let number = number.wrapping_add(1);
         match kind {
             _ if self.packets_sent >= ANSWERS_MAX => MySqlAnswer::Close,
-            // Answer the greeting with an empty user name, because fail2ban counts refused logins
-            // that have one.
+            // Log in with an empty user name, because fail2ban counts a refused login only if it
+            // has a user name.
             10 => MySqlAnswer::Continue(mysql_packet(number, &mysql_login("", false))),
-            // A switch to another authentication method, or a request for more data.
+            // The server asks for another authentication method or for more data. Reply with an
+            // empty packet.
             0xfe | 1 => MySqlAnswer::Continue(mysql_packet(number, &[])),
             0 => MySqlAnswer::Quit,
             _ => MySqlAnswer::Close,

@@ -36,7 +36,7 @@ pub struct Access {
 pub enum Grant {
     Everything,
     Public,
-    /// The public view of a single group.
+    /// The request may see only the public status of this group of targets.
     Group(Name),
 }
 
@@ -75,7 +75,8 @@ impl Access {
         match &self.token_file {
             Some(file) if presented.is_some() || !self.is_public => {
                 match verify_token(file, presented.and_then(extract_token), BASIC) {
-                    // A reverse proxy may forward the password for its own authentication.
+                    // The password may be meant for a reverse proxy that forwarded it, so show the
+                    // public page instead of an error.
                     Err(_) if self.is_public && presented.is_some_and(is_basic_auth) => {
                         Ok(Grant::Public)
                     }

@@ -34,7 +34,7 @@ pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
 
 /// Returns whether `ip` is assigned to this host.
 pub fn is_local_address(ip: IpAddr) -> bool {
-    // A simulation must not depend on the addresses of the machine that runs it.
+    // A simulation must not depend on the IP addresses of the machine that runs it.
     #[cfg(test)]
     if crate::sys::clock::simulated::is_on() {
         return ip.is_loopback();
@@ -91,7 +91,8 @@ pub fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {
     let ours = TcpStream::connect(listener.local_addr()?)?;
     loop {
         let (theirs, peer) = listener.accept()?;
-        // Another process may have connected first.
+        // Check that the accepted connection is ours, because another process may have connected
+        // first.
         if peer == ours.local_addr()? {
             return Ok((ours, theirs));
         }

@@ -33,7 +33,8 @@ static RUNNING: AtomicUsize = AtomicUsize::new(0);
 pub(crate) struct EchoRequest {
     /// The destination, which the caller must have checked against the agent's `--allow`.
     pub(crate) addr: IpAddr,
-    /// How long to wait for a reply. Some variants round it up to whole seconds, or ignore it.
+    /// How long to wait for a reply. Some implementations of `ping` round it up to whole seconds,
+    /// or ignore it.
     pub(crate) timeout: Duration,
     /// The number of hops after which routers discard the request, or `None` for the system's
     /// default.
@@ -70,8 +71,8 @@ pub(crate) enum PingError {
 /// request's timeout.
 pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let mut ping = Ping::start(request)?;
-    // On the BSDs, `ping` prints an ICMP error immediately, but the line can only be read after it
-    // has exited.
+    // On the BSDs, `ping` prints an ICMP error immediately, but we can read its output only after
+    // the process has exited.
     let deadline = clock::mono().after(request.timeout + EXIT_GRACE);
     let _ = child_process::wait(&mut ping.child, deadline);
     ping.poll().unwrap_or(Ok(EchoOutcome::Lost))

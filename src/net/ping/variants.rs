@@ -7,7 +7,8 @@ use super::output::{self, Output};
 use super::{EchoOutcome, EchoRequest};
 use crate::base::units::Family;
 
-/// The longest wait that all variants accept. iputils and BusyBox refuse more than 2,147 seconds.
+/// The longest timeout that every implementation of `ping` accepts. iputils and BusyBox refuse more
+/// than 2,147 seconds.
 const WAIT_MAX: Duration = Duration::from_secs(2000);
 
 /// The option that limits how long `ping` waits for a reply.
@@ -21,12 +22,13 @@ enum WaitOption {
 
 /// One implementation of `ping`.
 pub(super) struct Variant {
-    /// The systems that have this variant, as named by [`std::env::consts::OS`].
+    /// The operating systems that have this implementation of `ping`, as named by
+    /// [`std::env::consts::OS`].
     systems: &'static [&'static str],
     family: Family,
     pub(super) program: &'static str,
-    /// The standard directory, with a trailing separator. It is used if the program is not in
-    /// `PATH`.
+    /// The directory in which `ping` is normally installed, with a trailing separator. It is used
+    /// if the program is not in `PATH`.
     pub(super) directory: &'static str,
     /// The options that send a single request and turn off name lookups.
     options: &'static [&'static str],
@@ -54,7 +56,7 @@ const LINUX: Variant = Variant {
 
 const BSD: Variant = Variant { directory: "/sbin/", ..LINUX };
 
-/// The variants in order of precedence.
+/// The known implementations of `ping`, in order of precedence.
 const VARIANTS: &[Variant] = &[
     LINUX,
     Variant {
@@ -89,7 +91,7 @@ const VARIANTS: &[Variant] = &[
 ];
 
 impl Variant {
-    /// Returns the variant that can reach `addr` on the operating system `system`.
+    /// Returns the implementation of `ping` to use for `addr` on the operating system `system`.
     pub(super) fn of(system: &str, addr: IpAddr) -> &'static Variant {
         let found = VARIANTS
             .iter()
@@ -99,7 +101,7 @@ impl Variant {
 
     pub(super) fn arguments(&self, request: EchoRequest) -> Vec<String> {
         let mut arguments: Vec<String> = self.options.iter().map(ToString::to_string).collect();
-        // Some variants would take zero to mean no limit.
+        // Avoid a timeout of zero, which some implementations of `ping` treat as unlimited.
         let timeout_ms = request.timeout.min(WAIT_MAX).as_millis().max(1);
         match self.wait {
             WaitOption::Seconds(option) => {

@@ -22,7 +22,8 @@ use queue::{LookupQueue, Ticket};
 
 /// The maximum number of concurrent lookups. Threads are only started when they are needed.
 pub const THREADS_MAX: usize = 128;
-/// The maximum number of cached names. Beyond it, all names without a pending lookup are evicted.
+/// The maximum number of cached names. When the cache is full, all names without a pending lookup
+/// are evicted.
 const NAMES_MAX: usize = 100_000;
 
 type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
@@ -160,8 +161,8 @@ impl Resolver {
         was_pending
     }
 
-    /// Discounts the failed lookups of `address` so far, so that they don't make its cache entry
-    /// stale.
+    /// Disregards the lookups of `address` that have failed so far, so that they don't make its
+    /// cache entry stale.
     pub(crate) fn excuse_failures(&self, address: &HostPort) {
         if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).excuse_failures(clock::mono());

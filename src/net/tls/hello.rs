@@ -111,7 +111,8 @@ pub struct Client<'n> {
     pub name: &'n str,
     /// The current time, against which certificate validity is checked.
     pub now: Wall,
-    /// Builds the certification path for the server's chain.
+    /// A callback that builds the certification path from the server's certificate chain to a
+    /// trusted CA.
     pub judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
     /// Whether to verify the handshake signature, which proves that the server holds its
     /// certificate's private key.

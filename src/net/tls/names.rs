@@ -57,14 +57,15 @@ pub fn all<'a>(certificate: &X509<'a>) -> impl Iterator<Item = (u8, &'a [u8])> {
     certificate.names().chain(subject).chain(addresses)
 }
 
-/// Returns whether `name` is within the constraint's subtree, or `None` if they cannot be compared.
+/// Returns whether `name` matches the name constraint `tree`, or `None` if the two cannot be
+/// compared.
 pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
     match kind {
         DNS_NAME if name.starts_with(b".") => None,
         DNS_NAME => Some(is_subdomain(name, tree) || name.eq_ignore_ascii_case(tree)),
         MAIL_ADDRESS => {
             let (local_part, host) = split_last(name, b'@')?;
-            // The local part is case-sensitive.
+            // The part of an e-mail address before the `@` is case-sensitive.
             let matches_local_part =
                 |required: &[u8]| required.is_empty() || required == local_part;
             Some(match split_last(tree, b'@') {

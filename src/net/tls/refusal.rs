@@ -85,8 +85,8 @@ pub(crate) fn is_refusal(error: &io::Error) -> bool {
 /// The client's state when a handshake failed.
 pub(super) struct FailedHandshake {
     pub offer: Offer,
-    /// Whether the server failed to answer a ClientHello that had no server name (SNI), and so may
-    /// require one.
+    /// Whether the server may require a server name (SNI): our ClientHello had none, and the server
+    /// failed to answer it.
     pub may_need_name: bool,
     pub withheld_certificate: bool,
 }
@@ -121,7 +121,8 @@ impl FailedHandshake {
     }
 }
 
-/// Attributes an alert to a missing client certificate that the server requested.
+/// If `error` is a TLS alert, rewrites it to say that the server requested a client certificate and
+/// received none.
 ///
 /// Other errors are returned unchanged, because many servers request a certificate without
 /// requiring it, and may fail for unrelated reasons.

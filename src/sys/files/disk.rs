@@ -60,7 +60,8 @@ pub enum FileMode {
     Owner,
     /// Copied from the file being replaced, or determined by the umask if there is none.
     Preserve,
-    /// Like `Preserve`, but without any access for other users. A new file is private to its owner.
+    /// Like `Preserve`, but removes all access for other users. If there is no file to replace,
+    /// only the owner has access.
     PreserveUnlessPublic,
 }
 

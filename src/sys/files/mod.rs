@@ -38,9 +38,10 @@ use disk::FileMode;
 
 /// Maximum size of an identity file.
 const ID_BYTES_MAX: usize = 128;
-/// Maximum size of a state file, which is enough to describe a million segments.
+/// Maximum size of a state file. It is large enough for a list of a million journal segments.
 const FILE_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// How long to wait for another editor's lock file before treating it as stale.
+/// How long to wait for another process that is editing the same file before treating its lock file
+/// as stale.
 const EDIT_LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const EDIT_LOCK_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const HOST_NAME_BYTES_MAX: usize = 4096;
@@ -423,8 +424,8 @@ fn parse_identity(bytes: &[u8]) -> Option<Identity> {
     std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()
 }
 
-/// Returns a file's metadata, or `None` if it is unavailable. Comparing two stamps shows whether
-/// the file was modified or replaced in between.
+/// Returns a file's metadata, or `None` if it is unavailable. Comparing the results of two calls
+/// shows whether the file was modified or replaced in between.
 pub fn stamp(path: &Path) -> Option<Stamp> {
     disk::metadata(path).ok()
 }

@@ -75,8 +75,8 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
     std::process::exit(1);
 }
 
-/// Fails if `dir` belongs to an identity other than `id`. This happens when the program's disk has
-/// been unmounted, exposing another data directory at the mount point.
+/// Fails if the ID stored in `dir` is not `id`. This happens when the program's disk has been
+/// unmounted, exposing another data directory at the mount point.
 pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
     match read_id(dir) {
         Some(found) if found != id => Err(Error::new(format!(

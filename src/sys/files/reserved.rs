@@ -12,11 +12,12 @@ use super::{
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 
-/// A spare file is allocated with twice the size of the value plus this many bytes.
+/// The extra bytes in a spare file, which is preallocated for use on a full disk. Its total size is
+/// twice the size of the saved value plus this number.
 const SPARE_BYTES_MIN: usize = 16 * 1024;
 
-/// Saves a value as JSON, falling back to the spare file if the disk is full. Returns `true` if the
-/// value was written to `path`, and `false` if it was written to the spare.
+/// Saves a value as JSON, falling back to a preallocated spare file if the disk is full. Returns
+/// `true` if the value was written to `path`, and `false` if it was written to the spare.
 pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
     let text = value.json() + "\n";
     let spare = spare_path(path);
@@ -27,7 +28,8 @@ pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
         return Err(error);
     }
 
-    // Leave a large enough spare with an empty first line, so that loading uses the main file.
+    // Make sure that the spare file is large enough, and that its first line is empty so that the
+    // next load uses the main file.
     if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
         let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
         let _ = replace(&spare, filler.as_bytes());
@@ -37,8 +39,9 @@ pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
     Ok(true)
 }
 
-/// Loads a value from the spare file if that holds one, and otherwise from `path`. Returns `None`
-/// if the file is missing or corrupt; `description` names the expected content in the log.
+/// Loads a value from the spare file if one was saved there on a full disk, and otherwise from
+/// `path`. Returns `None` if the file is missing or corrupt; `description` names the expected
+/// content in the log.
 pub fn load_with_spare<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
     let spare = read_bounded(&spare_path(path), FILE_BYTES_MAX).unwrap_or_default();
     let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();

@@ -27,7 +27,8 @@ pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// The first argument of a child that runs a command for root and must exit when its parent does.
+/// The first argument of a child process to which root has delegated a command. It tells the child
+/// to exit when its parent does.
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;
@@ -95,7 +96,8 @@ impl FileOperation {
     }
 }
 
-/// A non-root user who controls what a path resolves to.
+/// A non-root user who can change which file a path leads to, for example by owning one of its
+/// directories.
 #[derive(Debug)]
 pub struct Owner {
     pub uid: u32,
@@ -108,7 +110,8 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// Translates `path` for use by the owner's process, which runs in the owner's directory.
+    /// Converts `path` to the path that the child process must use, since it runs as another user
+    /// and in that user's directory.
     pub fn translate_path(&self, path: &Path) -> PathBuf {
         let resolved = match Owner::controlling(path) {
             Some(other) => other.dir.join(other.rest),
@@ -117,8 +120,8 @@ impl Owner {
         resolved.strip_prefix(&self.dir).map_or_else(|_| resolved.clone(), Path::to_path_buf)
     }
 
-    /// Continues the current command as the owner, with the given arguments. Returns only on
-    /// failure.
+    /// Re-executes the current command as the user who owns the directory, with the given
+    /// arguments. Returns only on failure.
     pub fn continue_as_owner(&self, args: &[String]) -> Error {
         if has_terminal() {
             let mut child_args = vec![OsString::from(CHILD_MARKER)];
@@ -130,7 +133,7 @@ impl Owner {
         }
         let moved = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
         let error = match moved {
-            // The owner has replaced the directory with a symlink.
+            // We ended up in another directory, so its owner must have replaced it with a symlink.
             Ok(dir) if dir != self.dir => io::ErrorKind::NotADirectory.into(),
             Ok(_) => self.exec_as_owner(args),
             Err(error) => error,
@@ -244,8 +247,8 @@ mod unix {
     use super::*;
     use crate::sys::child_process;
 
-    /// The environment variables passed to the owner's process. Others might contain root's
-    /// secrets.
+    /// The environment variables that are kept when root runs this program as another user. All
+    /// others are removed, because they might contain root's secrets.
     const INHERITED_VARIABLES: [&str; 6] = ["PATH", "TERM", "TZ", "LANG", "LC_ALL", "NO_COLOR"];
     /// Maximum number of symlinks followed in one path, as on Linux.
     const LINKS_MAX: usize = 40;
@@ -334,7 +337,8 @@ mod unix {
             if let Ok(executable) = std::env::current_exe() {
                 let _ = self.exec(&executable, args);
             }
-            // The owner may be unable to enter the directory that holds the executable.
+            // Execute through `/proc`, because the new user may be unable to enter the directory
+            // that holds the executable.
             self.exec(Path::new("/proc/self/exe"), args)
         }
 

@@ -41,8 +41,8 @@ pub struct SyncJob {
     files: Vec<(Arc<File>, PathBuf, u64)>,
     /// Whether a segment was created since the previous fsync.
     pub has_fresh: bool,
-    /// The last sequence number that this job makes durable, and the epoch's record counts at that
-    /// point.
+    /// The journal's last sequence number and record counts that will be durable once this fsync
+    /// completes.
     pub end: SegmentHeader,
     /// The number of record bytes that this job makes durable.
     unsynced_bytes: usize,
@@ -111,8 +111,8 @@ pub struct Appender {
 }
 
 impl Appender {
-    /// Creates an appender that continues after `base`, in segments of about `segment_bytes_max`
-    /// bytes.
+    /// Creates an appender that continues from the journal position `base`, and writes segment
+    /// files of about `segment_bytes_max` bytes.
     pub fn new(dir: &Path, base: SegmentHeader, segment_bytes_max: u64) -> Appender {
         Appender {
             dir: dir.to_path_buf(),
@@ -137,8 +137,8 @@ impl Appender {
         !self.full.is_empty()
     }
 
-    /// Buffers a line that covers the sequence numbers in `span`. If the line stands in for dropped
-    /// or summarised records, `gap` gives the reason.
+    /// Buffers a line that covers the sequence numbers in `span`. If the line is a placeholder for
+    /// dropped or summarised records, `gap` says why they are missing.
     pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapReason>) {
         self.lines.push_str(line);
         self.taken.last = span.seq;
@@ -234,7 +234,8 @@ impl Appender {
         let line = base.line();
         let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
         if let Err(error) = file.write_all(line.as_bytes()) {
-            // An empty segment left behind would be mistaken for the start of its epoch.
+            // Remove the empty segment file, or readers would mistake it for the start of the
+            // agent's run (epoch).
             let _ = disk::remove(&path);
             return Err(error).context(|| format!("write {}", path.display()));
         }
@@ -248,7 +249,8 @@ impl Appender {
     /// Abandons the open segments after a failure, and discards everything that is not durable.
     pub fn give_up(&mut self) {
         for open in self.full.iter().chain(&self.open) {
-            // If truncation fails too, readers skip the duplicates in the next segment.
+            // Ignore errors: if truncation fails too, the next segment repeats some records, and
+            // readers skip those duplicates.
             let _ = open.truncate_to_durable();
         }
         self.full.clear();

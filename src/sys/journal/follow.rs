@@ -1,5 +1,5 @@
-//! Tails an epoch's records across segments while they are being written. Agents use this to stream
-//! records to managers.
+//! Reads the records of one agent run (epoch) from its segment files while they are still being
+//! written, like `tail -f`. Agents use this to stream records to managers.
 
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -11,7 +11,7 @@ use crate::sys::files;
 use crate::sys::journal::index::Index;
 use crate::sys::journal::segment::{Item, Scanner, gap_line};
 
-/// A read cursor in one epoch.
+/// A read cursor over the journal records of one agent run (epoch).
 #[derive(Debug)]
 pub struct Follower {
     pub epoch: Epoch,
@@ -125,9 +125,9 @@ impl Follower {
         }
     }
 
-    /// Opens the segment that holds the next record, and returns whether there is one to read.
-    /// Emits a gap for missing records before it, and removes segments whose files are gone from
-    /// the index.
+    /// Opens the segment file that holds the next record, and returns whether there is a record to
+    /// read. If earlier records are missing, appends a gap record for them. Segments whose files no
+    /// longer exist are removed from the index.
     fn open_segment(
         &mut self,
         index: &Mutex<Index>,
@@ -162,8 +162,9 @@ impl Follower {
     }
 }
 
-/// Appends a record line to `out`. A gap or summary that starts before `next` is replaced by a gap
-/// for its remaining range. A line with a valid checksum but invalid content also becomes a gap.
+/// Appends a record line to `out`. If the line is a gap or summary that starts before `next`, a gap
+/// record for the part from `next` onwards is appended instead. A line with a valid checksum but
+/// invalid content is also replaced by a gap record.
 fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
     let record = Record::parse(line).ok().filter(|r| r.span() == span);
     let (at, why) = match record {

@@ -32,16 +32,17 @@ impl Segment {
         }))
     }
 
-    /// Returns the checksum of record `seq`, or of the gap or summary that was received in its
-    /// position. Callers usually ask about a recent record, so the end of the file is searched
-    /// first.
+    /// Returns the checksum of record `seq`. If a gap or summary record was received instead of
+    /// that record, returns its checksum. Callers usually ask about a recent record, so the end of
+    /// the file is searched first.
     pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
         for bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
             let mut scanner = Scanner::open(&self.path, seq)?;
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // A summary created by local compaction has a checksum that no peer has seen.
+                    // Ignore the checksum of a summary that local compaction created, because no
+                    // peer has seen it.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -51,7 +52,7 @@ impl Segment {
     }
 }
 
-/// One epoch's segments, oldest first. There is at least one.
+/// The segment files of one agent run (epoch), oldest first. There is at least one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EpochIndex {
     pub epoch: Epoch,
@@ -72,22 +73,24 @@ impl EpochIndex {
         self.segments.iter().map(|s| s.last).max().unwrap_or(0)
     }
 
-    /// Returns the header for a new segment that continues this epoch.
+    /// Returns the header for the next segment file of this agent run (epoch).
     pub fn tail(&self, agent: Id) -> SegmentHeader {
         let base = SegmentHeader::new(agent, self.epoch, self.order);
         SegmentHeader { last: self.last(), totals: self.totals, ..base }
     }
 }
 
-/// The epochs of one agent in one directory.
+/// An index of one agent's journal directory, which lists the agent's runs (epochs) and their
+/// segment files.
 #[derive(Debug)]
 pub struct Index {
     pub dir: PathBuf,
-    /// The epochs, oldest first.
+    /// The agent's runs (epochs), oldest first.
     epochs: Vec<EpochIndex>,
 }
 
-/// A range of records in flight to a manager, which may already have stored any part of it.
+/// A range of records that were sent to a manager but not yet acknowledged. The manager may already
+/// have stored any of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct InFlight {
     /// The last sequence number that the manager has acknowledged.
@@ -162,7 +165,7 @@ impl Index {
         Ok((index, warnings))
     }
 
-    /// The epochs, oldest first.
+    /// Returns the agent's runs (epochs), oldest first.
     pub fn epochs(&self) -> impl DoubleEndedIterator<Item = &EpochIndex> + ExactSizeIterator {
         self.epochs.iter()
     }
@@ -269,8 +272,8 @@ impl Index {
             .or_else(|| segments.last())
     }
 
-    /// Deletes the segments that end at or before `through`, except the newest segment of the
-    /// `live` epoch.
+    /// Deletes the segment files that end at or before `through`. The newest segment of the agent's
+    /// current run (`live`) is always kept.
     pub fn remove_through(
         &mut self,
         epoch: Epoch,
@@ -287,7 +290,8 @@ impl Index {
         Ok(())
     }
 
-    /// Returns the oldest uncompacted segment, excluding the newest segment of the `live` epoch.
+    /// Returns the oldest segment file that has not been compacted, ignoring the newest segment of
+    /// the agent's current run (`live`).
     pub fn oldest_uncompacted(&self, live: Option<Epoch>) -> Option<&Segment> {
         for epoch in self.epochs() {
             let closed = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
@@ -306,8 +310,9 @@ impl Index {
         whole.map(|segment| segment.bytes).sum::<u64>() > self.bytes() / 2
     }
 
-    /// Returns the points inside `segment` at which an overlapping segment starts or ends, as empty
-    /// ranges. A summary must not cross them, because a reader may switch segments there.
+    /// Returns the positions inside `segment` at which an overlapping segment starts or ends, each
+    /// as an empty range. Compaction must not merge records across these positions, because a
+    /// reader may switch segments there.
     pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
@@ -318,7 +323,8 @@ impl Index {
     /// Marks a segment as compacted. `text` is its new content, or `None` if it was left unchanged.
     pub fn mark_compacted(&mut self, thinned: &Segment, text: Option<&str>) -> Result<()> {
         let Some(segment) = self.segment_at(&thinned.path) else {
-            // The segment was deleted during compaction, which may have recreated its file.
+            // The segment was deleted while it was being compacted. Remove its file again, in case
+            // compaction recreated it.
             return remove(&thinned.path);
         };
         segment.base.thinned = true;
@@ -338,8 +344,8 @@ impl Index {
         remove(&next.path).map(|()| true)
     }
 
-    /// Frees space by deleting the oldest segment, unless it is the newest one of the `live` epoch.
-    /// Readers that still need its records will receive a gap.
+    /// Frees space by deleting the oldest segment file, unless it is the newest one of the agent's
+    /// current run (`live`). Readers that still need its records will receive a gap record instead.
     pub fn drop_oldest(&mut self, live: Epoch) -> Result<Option<Segment>> {
         let oldest = self.epochs.first().filter(|e| e.epoch != live || e.segments.len() > 1);
         let Some(oldest) = oldest.map(|e| e.segments[0].clone()) else { return Ok(None) };
@@ -429,8 +435,8 @@ fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Tota
     Ok((scanner.next - 1, totals))
 }
 
-/// Returns the reason why records are missing if `line` is a gap or summary record. Other lines are
-/// ruled out without parsing.
+/// If `line` is a gap or summary record, returns why the records that it replaces are missing.
+/// Returns `None` for other lines, without parsing them.
 pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapReason> {
     let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
     if !line.starts_with(prefix.as_bytes()) {

@@ -10,15 +10,15 @@ use crate::model::{Epoch, Id, Wall};
 use crate::sys::files::disk::{self, File};
 use crate::sys::line_reader::{LineEnd, LineReader};
 
-/// How many of an epoch's records were stored, summarised or dropped. The counts saturate instead
-/// of overflowing.
+/// How many records of one agent run (epoch) were stored, summarised or dropped. The counts
+/// saturate instead of overflowing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Totals {
-    /// Records that were stored individually.
+    /// The number of records that were stored individually.
     pub stored: u64,
-    /// Records that were replaced by summaries.
+    /// The number of records that were replaced by summary statistics.
     pub summarised: u64,
-    /// Records that were replaced by gaps.
+    /// The number of records that were dropped, leaving only a gap marker in the journal.
     pub dropped: u64,
 }
 
@@ -31,8 +31,8 @@ impl Totals {
         sum.saturating_add(self.dropped)
     }
 
-    /// Adds the records in `span` to the counts. `gap` is the reason if they were summarised or
-    /// dropped.
+    /// Adds the records in `span` to the counts. If they were summarised or dropped, `gap` says
+    /// why.
     pub fn add(&mut self, span: SeqSpan, gap: Option<GapReason>) {
         let sum = match gap {
             None => &mut self.stored,
@@ -51,12 +51,13 @@ impl std::ops::AddAssign for Totals {
     }
 }
 
-/// The header line of a segment, which identifies the epoch and describes the preceding records.
+/// The header line of a segment file. It identifies the agent run (epoch) and counts that run's
+/// earlier records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SegmentHeader {
     pub agent: Id,
     pub epoch: Epoch,
-    /// The position of this epoch among the agent's epochs, oldest first.
+    /// The position of this run (epoch) in the chronological order of the agent's runs.
     pub order: u64,
     /// The last sequence number before this segment.
     pub last: u64,
@@ -67,7 +68,7 @@ pub struct SegmentHeader {
 }
 
 impl SegmentHeader {
-    /// Returns the header of an epoch's first segment.
+    /// Returns the header for the first segment file of an agent run (epoch).
     pub fn new(agent: Id, epoch: Epoch, order: u64) -> SegmentHeader {
         SegmentHeader { agent, epoch, order, ..SegmentHeader::default() }
     }
@@ -161,7 +162,7 @@ pub struct Scanner {
     pub(super) reader: LineReader<File>,
     /// The next expected sequence number.
     pub next: u64,
-    /// The range of the buffered line, if that line has yet to be returned.
+    /// The sequence numbers that the buffered line covers, if that line has yet to be returned.
     held: Option<SeqSpan>,
     /// The number of corrupt lines so far, including a corrupt header.
     pub damaged: u64,

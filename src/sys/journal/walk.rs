@@ -18,7 +18,8 @@ pub struct DamagedLines {
     pub lines: u64,
 }
 
-/// Where reading an epoch ended, and the problems that were found on the way.
+/// The result of reading all records of an agent run (epoch): where they end, and any problems that
+/// were found.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Walked {
     /// One past the last sequence number.
@@ -31,8 +32,8 @@ pub struct Walked {
 }
 
 /// Calls `each` for every record line and every missing range in `segments`, which must be in order
-/// and belong to one epoch. The span passed with a line excludes sequence numbers that were already
-/// reported.
+/// and belong to one agent run (epoch). Each line is passed with the sequence numbers that it
+/// covers, excluding any that were already reported.
 pub fn walk(
     dir: &Path,
     segments: &[SegmentName],

@@ -52,12 +52,14 @@ fn query_size() -> Option<Size> {
 
 #[cfg(not(unix))]
 fn query_size() -> Option<Size> {
-    // The labels are translated, but the lines and the columns always come first.
+    // Parse by position, because the labels are localized. The numbers of lines and columns always
+    // come first.
     let text = super::child_process::output("mode.com", &["con"])?;
     let mut numbers = text.split_whitespace().filter_map(|word| word.parse::<usize>().ok());
     let lines = numbers.next()?;
     let columns = numbers.next()?;
-    // The classic console reports the length of its scrollback buffer.
+    // The classic Windows console reports the length of its scrollback buffer instead of its
+    // height, so ignore large values.
     let rows = if lines > 200 { ROWS_DEFAULT } else { lines };
     (rows > 0 && columns > 0).then_some(Size { columns, rows })
 }

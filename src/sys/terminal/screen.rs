@@ -10,11 +10,12 @@
 
 use std::io::{self, Write};
 
-/// The sequences around a full redraw. They hide the cursor while drawing, and then leave it two
-/// columns after the frame, where typed input appears.
+/// The escape sequences sent before and after a full redraw. They hide the cursor while drawing,
+/// and then leave it two columns after the frame, where typed input appears.
 const HIDE: &str = "\x1b[?25l";
 const SHOW: &str = "\x1b[2C\x1b[?25h";
-/// The sequences around a partial redraw, which preserve the cursor position for typing.
+/// The escape sequences sent before and after a partial redraw. They preserve the cursor position,
+/// so that the user can keep typing.
 const SAVE: &str = "\x1b[?25l\x1b7";
 const RESTORE: &str = "\x1b8\x1b[?25h";
 /// Moves the cursor to the bottom line and clears it.

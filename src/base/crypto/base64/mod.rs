@@ -49,7 +49,8 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
     is_canonical
 }
 
-/// Maps a 6-bit value to its character: an offset from `A`, corrected at each gap in the alphabet.
+/// Maps a 6-bit value to its base64 character. The value is added to `A`, and the sum is adjusted
+/// wherever the alphabet is not contiguous in ASCII.
 fn encode_sextet(sextet: u8) -> u8 {
     // All ones if `sextet > last`, because the subtraction then wraps.
     let is_after = |last: u8| (last.wrapping_sub(sextet) >> 7).wrapping_neg();

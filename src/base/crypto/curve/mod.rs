@@ -8,7 +8,7 @@ use super::scalar_mul::{Point, digits, double_scalar_multiply};
 /// The curve y² = x³ - 3x + b. Secret keys and coordinates have `8 * N` bytes.
 pub struct Curve<const N: usize> {
     field: PrimeField<N>,
-    /// The coefficient b, in Montgomery form.
+    /// The coefficient b of the curve equation, in Montgomery form.
     b: Number<N>,
     /// The base point.
     base: Point<N>,

@@ -4,8 +4,8 @@
 use super::aes::{Aes, BLOCKS, Block};
 use super::hmac::constant_time_eq;
 
-/// A mask of every fifth bit. In an integer product of two masked numbers, the carries stay within
-/// the gaps, which emulates carry-less multiplication.
+/// A mask that selects every fifth bit. When two masked numbers are multiplied as integers, the
+/// carries fall into the unselected bits, so the selected bits hold the carry-less product.
 const SPARSE: u128 = 0x2108_4210_8421_0842_1084_2108_4210_8421;
 
 /// Encrypts `text` in place, and returns the tag that authenticates it and the associated data. The
@@ -94,7 +94,8 @@ fn multiply(a: u128, b: u128) -> u128 {
     // In reversed bit order, the 255-bit product is misaligned by one bit.
     let high = high << 1 | low >> 127;
     let low = low << 1;
-    // Reduce with x^128 = x^7 + x^2 + x + 1. Terms that overflow x^127 again are folded in first.
+    // Reduce with x^128 = x^7 + x^2 + x + 1. The reduction itself produces terms above x^127, so
+    // fold those in first.
     let low = low ^ low << 127 ^ low << 126 ^ low << 121;
     high ^ low ^ low >> 1 ^ low >> 2 ^ low >> 7
 }

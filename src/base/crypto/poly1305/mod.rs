@@ -14,7 +14,8 @@ pub struct Poly1305 {
     /// ordinary number.
     point: Number<4>,
     sum: Number<4>,
-    /// The value `s`, which is added to the result modulo 2^128.
+    /// The second half of the one-time key (`s` in the RFC), which is added to the result modulo
+    /// 2^128.
     mask: u128,
 }
 

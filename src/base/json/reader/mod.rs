@@ -242,7 +242,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Builds an error about the next token, with a hint for single quotes and comments.
+    /// Builds a syntax error at the next token. If the token is a single quote or starts a comment,
+    /// the error includes a hint.
     fn expected(&self, text: &'static str) -> SyntaxError {
         match self.text[self.pos..].chars().next() {
             Some(quote @ ('\'' | '‘' | '’' | '`')) => {

@@ -30,7 +30,7 @@ pub struct HostPort {
     pub port: u16,
 }
 
-/// The default is a placeholder for use until the real address has been parsed.
+/// The default address is only a placeholder, used until the real address has been parsed.
 impl Default for HostPort {
     fn default() -> HostPort {
         HostPort { host: "blank".into(), port: 1 }

@@ -22,13 +22,14 @@ use crate::sys::child_process::{kill, wait};
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// Maximum size of an environment variable. Linux refuses to execute a program with one of 128 KiB.
+/// Maximum size of an environment variable. Linux refuses to execute a program if any variable
+/// reaches 128 KiB.
 const VARIABLE_BYTES_MAX: usize = 16 * 1024;
 /// The exit code of shells and `env` when a command is not found.
 const EXIT_NOT_FOUND: i32 = 127;
 /// The `ENOEXEC` error number on Unix.
 const ENOEXEC: i32 = 8;
-/// The corresponding error number on Windows.
+/// The Windows equivalent of `ENOEXEC`: the file is not a valid executable.
 const ERROR_BAD_EXE_FORMAT: i32 = 193;
 
 /// Runs the program `argv[0]` in `dir` until it exits or `timeout` expires. A relative path is
@@ -105,8 +106,8 @@ fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
     error
 }
 
-/// Returns one environment variable per template placeholder, except `json`. Empty values are
-/// included so that the program cannot inherit them from our environment.
+/// Returns one environment variable per template placeholder, except `json`. Variables are set even
+/// if they are empty, so that the program cannot inherit other values from our environment.
 pub fn variables(message: &Notification) -> Vec<(String, String)> {
     let mut variables = Vec::new();
     for name in PLACEHOLDERS.iter().filter(|name| **name != "json") {

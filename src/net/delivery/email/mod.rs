@@ -55,7 +55,7 @@ pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[
 }
 
 fn message_id(notification_id: &str, mail: &MailSettings) -> String {
-    // The ID may have been read from a damaged state file.
+    // Remove unexpected characters, because the ID may have been read from a damaged state file.
     let id = notification_id.replace(|char: char| !char.is_ascii_alphanumeric(), "");
     format!("<tcpmon.{id}@{}>", mail.from.domain())
 }
@@ -76,7 +76,7 @@ fn header(name: &str, words: &[String]) -> String {
     out + "\r\n"
 }
 
-/// Returns the words of a mailbox in a header. `separator` is appended to the last one.
+/// Splits a mailbox into the words of an e-mail header, and appends `separator` to the last word.
 fn mailbox_words(mailbox: &Mailbox, separator: &str) -> Vec<String> {
     let Mailbox { name, address } = mailbox;
     if name.is_empty() {

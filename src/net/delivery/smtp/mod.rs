@@ -30,7 +30,8 @@ const TOO_MUCH_DATA: u16 = 552;
 pub(super) struct Server<'a> {
     pub(super) url: &'a SmtpUrl,
     pub(super) login: Option<&'a Credentials>,
-    /// The receiver's `cert` setting.
+    /// The alert receiver's `cert` setting, which determines how the server's certificate is
+    /// checked.
     pub(super) cert: Option<CertRule>,
     /// Whether `connect` returns a tunnel through a proxy.
     pub(super) is_proxied: bool,
@@ -254,7 +255,8 @@ impl Server<'_> {
             if reply.code == SERVICE_CLOSING {
                 return Err(failed);
             }
-            // The server has not seen the message yet, so 552 means that the mailbox is full.
+            // The message has not been sent yet, so reply code 552 means "mailbox full" rather than
+            // "message too large".
             if failed.retry == Retry::Shorter {
                 failed.retry = Retry::SkipMessage;
             }

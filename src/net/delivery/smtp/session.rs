@@ -24,9 +24,10 @@ pub(super) struct Session {
     connection: Connection,
     /// Received bytes that are not yet part of a complete reply.
     input: Vec<u8>,
-    /// The credentials in each encoding that a server might echo in a reply.
+    /// The credentials, in every encoding in which a server might echo them, so that they can be
+    /// hidden when a reply is displayed.
     secrets: Vec<String>,
-    /// Whether the connection is between two commands, so that QUIT can be sent.
+    /// Whether no command is in progress, so that QUIT can be sent.
     is_usable: bool,
 }
 
@@ -69,7 +70,7 @@ impl Session {
         }
     }
 
-    /// Reads the next reply. `step` names the reply in errors.
+    /// Reads the server's next reply. `step` identifies the stage of the session in error messages.
     pub(super) fn read_reply(&mut self, step: &str) -> Result<Reply, DeliveryError> {
         let error = loop {
             match Reply::take_from(&mut self.input) {

@@ -18,16 +18,17 @@ const NTFY_TITLE_BYTES_MAX: usize = 250;
 /// Maximum length of a PagerDuty summary ("Send an Alert Event").
 const SUMMARY_LEN_MAX: usize = 1_024;
 /// Maximum length of the manager's name in a PagerDuty deduplication key. The key is limited to 255
-/// characters, of which the subject's kind and name need up to 140.
+/// characters, and up to 140 are needed for the kind and name of whatever the alert is about.
 const KEY_MANAGER_LEN_MAX: usize = 100;
-/// How far ahead `endsAt` is set for a firing alert; reminders renew it long before then. Without
-/// an `endsAt`, Alertmanager would resolve the alert after a short timeout ("Alerts API").
+/// How far in the future a firing alert's `endsAt` is set. Reminders renew the alert long before
+/// then. Without an `endsAt`, Alertmanager would resolve the alert after a short timeout ("Alerts
+/// API").
 const FIRING_FOR: Duration = Duration::from_secs(3_600);
 /// How long Alertmanager keeps an agent's "manager disconnected" alert firing. Agents send no
 /// reminders to renew it.
 const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
-/// How far a resolution is backdated to allow for clock skew. Alertmanager does not resolve an
-/// alert whose `endsAt` is in the future by its own clock.
+/// How far in the past a resolved alert's `endsAt` is set, to allow for clock skew. Alertmanager
+/// does not resolve an alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
 /// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. A watchdog alert expires
 /// after two missed reminders.
@@ -50,7 +51,8 @@ struct ChatFormat {
     suffix: &'static str,
 }
 
-/// Slack may split longer texts into several messages ("Truncating really long messages").
+/// Slack's message format. Slack may split a text that exceeds this limit into several messages
+/// (see "Truncating really long messages" in its documentation).
 const SLACK: ChatFormat = ChatFormat {
     len_max: 4_000,
     escape: escape_slack,
@@ -142,20 +144,22 @@ pub fn build_requests(
     bodies.into_iter().map(|body| WebhookRequest { url: url.clone(), content_type, body }).collect()
 }
 
-/// Returns whether `template` is a JSON object for Pushover, whose "Message API" expects the tokens
-/// in the body. They are written in the URL, because a template can't refer to the environment.
+/// Returns whether `template` is a JSON object for Pushover. Its "Message API" expects the tokens
+/// in the body, but users put them in the URL, because a template can't refer to environment
+/// variables.
 fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
     let is_object = template.starts_with('{') && is_json(template);
     url.target.starts_with("/1/messages.json?") && is_object && template.contains("\"message\"")
 }
 
-/// Breaks up mentions and links with zero-width spaces.
+/// Inserts zero-width spaces so that chat services don't turn the text into mentions or links.
 fn defuse_links(text: &str) -> String {
     let text = text.replace('@', "@\u{200b}").replace("://", ":\u{200b}//");
     text.replace("](", "]\u{200b}(")
 }
 
-/// Returns the title, which names the manager because several may post to the same channel.
+/// Returns the message's title. It includes the manager's name, because several managers may post
+/// to the same channel.
 pub(super) fn title(message: &Notification) -> String {
     if message.test {
         message.subject()
@@ -240,8 +244,9 @@ fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
     message.events.iter().filter(|event| !event.is_past())
 }
 
-/// Builds a PagerDuty event ("Send an Alert Event"). All events for a subject share a deduplication
-/// key, so a recovery resolves the incident and a retry does not open a second one.
+/// Builds a PagerDuty event ("Send an Alert Event"). All events about the same target or agent
+/// share a deduplication key, so a recovery resolves the incident and a retry does not open a
+/// second one.
 fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
     let manager = text::truncate(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
     let name = event.subject.name().as_str();
@@ -317,7 +322,8 @@ fn object(fill: impl FnOnce(&mut Object<'_>)) -> String {
     out
 }
 
-/// Splits an ntfy URL target into the root and the topic: `/a/topic?q` becomes `/a/?q` and `topic`.
+/// Splits the path and query of an ntfy URL into the server's root and the topic: `/a/topic?q`
+/// becomes `/a/?q` and `topic`.
 fn topic(target: &str) -> (String, String) {
     let path_end = target.find('?').unwrap_or(target.len());
     let (path, query) = target.split_at(path_end);

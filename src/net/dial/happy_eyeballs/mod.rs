@@ -16,10 +16,10 @@ use crate::sys::threads::{Pool, lock};
 /// The delay between two attempts (the RFC's "Connection Attempt Delay"). It is shortened if
 /// necessary, so that the last address still gets half of the available time.
 pub const HEAD_START: Duration = Duration::from_millis(250);
-/// The shortest delay for which an address is reported as slow.
+/// How long an address must delay the connection before it is reported as slow.
 const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
-/// The maximum number of concurrent attempts across all races. It equals the maximum number of
-/// concurrent probes.
+/// The maximum number of concurrent connection attempts in the whole process. It equals the maximum
+/// number of concurrent probes.
 const THREADS_MAX: usize = 8192;
 const STACK_BYTES: usize = 64 * 1024;
 
@@ -27,7 +27,8 @@ static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_B
 
 /// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;
-/// A function that closes a connection that lost the race. It is also passed the connect time.
+/// A function that closes a redundant connection when another address has been chosen. It also
+/// receives the time that connecting took.
 pub type CloseSurplus = fn(TcpStream, SocketAddr, Duration);
 
 /// A finished connection attempt.
@@ -52,7 +53,8 @@ pub struct RaceOutcome {
     pub attempt: Attempt,
     /// The number of attempts that were started.
     pub tries: u32,
-    /// The address that delayed the winner, and the length of that delay.
+    /// An address that was tried before the successful one and was slow to respond, with the delay
+    /// that it caused.
     pub slow: Option<(SocketAddr, Duration)>,
 }
 
@@ -153,8 +155,8 @@ pub fn race(
     }
 }
 
-/// Picks the attempt that determines the outcome of a race that lasted for `elapsed`, and closes
-/// the other connections.
+/// Selects the connection attempt to report, and closes the connections of all other attempts.
+/// `elapsed` is the time since the first attempt started.
 fn choose_outcome(
     tried: &[SocketAddr],
     mut attempts: Vec<Attempt>,

@@ -23,7 +23,7 @@ const ERROR_BODY_BYTES_MAX: usize = 8 * 1024;
 /// Maximum retry delay that a server can request.
 const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
-/// The delay of [`Retry::Hourly`].
+/// The delay before the next attempt after a failure of kind [`Retry::Hourly`].
 pub(crate) const HOURLY: Duration = Duration::from_secs(3600);
 /// The hint that is added to the error for status 407.
 pub(super) const PROXY_LOGIN_HINT: &str = "; check the user:password@ in \"proxy\"";
@@ -37,7 +37,8 @@ pub enum Retry {
     Shorter,
     /// The message was permanently rejected. A different one may be accepted.
     SkipMessage,
-    /// The receiver rejects every message, and may penalize frequent attempts.
+    /// Retry only once an hour, because the receiver rejects every message and may penalize
+    /// frequent attempts.
     Hourly,
 }
 
@@ -74,7 +75,7 @@ impl PermanentStatuses {
     fn retry_policy(self, status: u16, pause: Duration) -> Retry {
         match status {
             _ if self.everything.contains(&status) => Retry::Hourly,
-            // RFC 9110, section 15.5.14.
+            // Status 413 means "Content Too Large" (RFC 9110, section 15.5.14).
             413 => Retry::Shorter,
             _ if self.content.contains(&status) => Retry::SkipMessage,
             _ => Retry::After(pause),
@@ -190,7 +191,7 @@ fn deliver(
     if response.status / 100 != 2 {
         let stream = &mut response.connection().stream;
         stream.deadline = stream.deadline.min(clock::mono().after(ERROR_BODY_TIMEOUT));
-        // The status is already known, so a truncated response is good enough.
+        // Ignore read errors: the status is already known, so a truncated response is good enough.
         let _ = response
             .read_headers()
             .and_then(|()| response.body()?.read_to_end(&mut body, ERROR_BODY_BYTES_MAX));

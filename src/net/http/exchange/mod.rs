@@ -105,7 +105,7 @@ pub(crate) struct Response<S> {
     /// Empty until [`Response::read_headers`] is called.
     pub(crate) headers: Headers,
     source: S,
-    /// The number of bytes that remain of the header size limit.
+    /// How many more bytes of headers may be read before the size limit is reached.
     budget: usize,
     has_body: bool,
 }

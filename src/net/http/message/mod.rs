@@ -171,7 +171,8 @@ pub(crate) struct Body<'s> {
     framing: Framing,
     /// The number of bytes left in the body or in its current chunk.
     remaining: u64,
-    /// The length of the last piece, which is still in the source's buffer.
+    /// The length of the slice that was returned last. Those bytes have not yet been consumed from
+    /// the source's buffer.
     lent: usize,
     /// Whether a chunk has been read, in which case its line ending precedes the next chunk size.
     has_read_chunk: bool,

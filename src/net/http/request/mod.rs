@@ -15,7 +15,8 @@ use crate::model::heartbeat;
 /// Maximum combined size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 16 * 1024;
 pub const BODY_BYTES_MAX: usize = 4 * 1024;
-/// How much of an ignored body is read before the request is answered.
+/// Maximum number of bytes of an unneeded request body that are read and discarded before
+/// responding.
 const IGNORED_BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 words! {
@@ -201,7 +202,8 @@ impl Request {
         find_value(&self.headers, name)
     }
 
-    /// Returns whether the body has no meaning. Jobs often post their whole log with a heartbeat.
+    /// Returns whether the request's body should be discarded. This applies to heartbeats, with
+    /// which jobs often post their whole log.
     fn ignores_body(&self) -> bool {
         self.path.starts_with(heartbeat::PATH_PREFIX)
     }
@@ -221,8 +223,9 @@ impl Request {
         self.header("sec-fetch-site").map_or(is_likely, |site| site != "none")
     }
 
-    /// Returns whether another site's page is embedding or timing the response. Following a link
-    /// doesn't count, because it opens a separate document.
+    /// Returns whether the request comes from a page on another site, which could embed the
+    /// response or measure its timing. Following a link doesn't count, because it opens a separate
+    /// document.
     pub fn is_cross_site_embed(&self) -> bool {
         let site = self.header("sec-fetch-site");
         matches!(site, Some("cross-site" | "same-site"))

@@ -19,7 +19,7 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 
-/// Maximum number of concurrent connections from any address.
+/// Maximum number of concurrent connections in total, not counting the reserved ones.
 const CONNECTIONS_MAX: usize = 256;
 /// Number of additional connections reserved for addresses that have presented the token.
 const RESERVED_MAX: usize = 32;
@@ -126,7 +126,8 @@ fn handle_connection(
 
     let head = reply.head(clock::wall());
     let mut bytes = if method == Method::Head { Vec::new() } else { reply.body };
-    // Insert the head in place, because copying a large body would double its memory use.
+    // Insert the status line and headers into the body's buffer, because copying a large body would
+    // double its memory use.
     bytes.splice(..0, head.into_bytes());
     // A client with the token is never evicted, however slowly it reads.
     let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };

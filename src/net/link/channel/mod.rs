@@ -45,7 +45,7 @@ pub struct Channel {
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
-    /// When this side sent the handshake message to which the peer's hello is the reply.
+    /// When this side sent the handshake message that prompted the peer's hello.
     pub hello_requested_at: Mono,
     /// When the peer's hello arrived. The timestamp in that hello was taken between
     /// `hello_requested_at` and this time.
@@ -154,7 +154,7 @@ pub enum AcceptError {
     /// The peer closed the connection without sending anything, as port scans and TCP probes do.
     ClosedEarly,
     Failed(Error),
-    /// The peer was authenticated but not admitted.
+    /// The peer authenticated successfully, but this side refused to accept it.
     Refused(Error),
 }
 
@@ -174,7 +174,8 @@ pub struct LocalEndpoint<'m> {
 }
 
 impl LocalEndpoint<'_> {
-    /// Builds this side's hello. An agent with a key uses the name that the key was issued for.
+    /// Builds this side's hello message. If an agent has a key, it introduces itself by the name
+    /// that the key was issued for.
     pub fn hello(&self, key: Option<&Key>) -> Hello {
         let name = match key.and_then(|key| key.agent.as_ref()) {
             Some(key_owner) if self.role == Role::Agent => key_owner,
@@ -314,7 +315,7 @@ impl Handshake {
         let now = clock::mono();
         stream.deadline = now.after(Duration::from_secs(HANDSHAKE_TIMEOUT_S));
         Handshake {
-            // One size limit covers the peer's first line and its hello together.
+            // The peer's first line and its hello each get half of the handshake's size limit.
             lines: LineReader::new(stream, HELLO_BYTES_MAX / 2),
             secrets: None,
             asked: now,
@@ -361,12 +362,13 @@ impl Handshake {
         Err(Error::new(message))
     }
 
-    /// Converts a handshake refusal to an error. If the refusal has a message for the peer, that is
-    /// sent first.
+    /// Converts a rejected handshake into an error, after sending the peer the rejection message,
+    /// if there is one.
     fn or_refuse<T>(&mut self, outcome: Result<T, Refusal>) -> Result<T, Error> {
         outcome.map_err(|refusal| {
             if let Some(text) = refusal.reply {
-                // The peer may already have disconnected, and the refusal is the more useful error.
+                // Ignore a send error: the peer may already have disconnected, and the reason for
+                // rejecting it is more useful.
                 let _ = self.send(&Message::Bye { text }.line());
             }
             Error::with_kind(refusal.kind, text::truncate(&refusal.text, TEXT_LEN_MAX))

@@ -35,7 +35,8 @@ pub const LINE_BYTES_MAX: usize = crate::model::record::LINE_BYTES_MAX;
 /// Maximum number of configuration bytes per message, chosen so that the message still fits in a
 /// line after JSON escaping.
 const CONFIG_PART_BYTES: usize = 24 * 1024;
-/// Maximum number of epochs listed in one keepalive, so that it fits in a line.
+/// Maximum number of epochs (agent runs) listed in one keepalive, so that the message fits in a
+/// line.
 pub const EPOCHS_MAX: usize = 256;
 /// Maximum value of a configuration's revision counter.
 pub const COUNTER_MAX: u64 = SEQ_MAX;
@@ -107,7 +108,7 @@ pub struct ProvenHello {
     pub proof: [u8; 32],
 }
 
-/// The range of sequence numbers that an agent still holds for one epoch.
+/// The sequence numbers of the records that an agent still stores for one of its runs (an epoch).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochRange {
     pub epoch: Epoch,
@@ -115,8 +116,8 @@ pub struct EpochRange {
     pub last: u64,
 }
 
-/// The continuation of a run under a new epoch, after the agent's host was rolled back to a
-/// snapshot.
+/// Describes an agent run that continues under a new epoch ID because the agent's host was restored
+/// from a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     pub epoch: Epoch,
@@ -128,8 +129,8 @@ pub struct Fork {
 
 object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 
-/// A position in an epoch: the last record that a manager has, or a record whose checksum an agent
-/// requests.
+/// The position of a record in an epoch (one run of an agent). It identifies either the last record
+/// that a manager has, or a record whose checksum an agent requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     pub epoch: Epoch,
@@ -157,21 +158,23 @@ pub struct Status {
     pub epochs: Vec<EpochRange>,
     /// Whether the agent has more epochs than fit in one keepalive.
     pub more: bool,
-    /// Those of the listed epochs that were split off from another epoch after a snapshot restore.
+    /// The entries of `epochs` that branched off from an earlier epoch when the host was restored
+    /// from a snapshot.
     pub forks: Vec<Fork>,
     /// A record whose checksum the agent requests from the manager.
     pub compare: Option<Cursor>,
     pub revision: Option<Revision>,
     /// The error that currently prevents the agent from writing to disk, if any.
     pub trouble: Option<String>,
-    /// The time at which the agent's own network failed: 0 if the network works, `None` if its
-    /// state is unknown.
+    /// When the agent's own network went down. It is 0 if the network is up, and `None` if the
+    /// network's state is unknown.
     pub offline: Option<Wall>,
     /// The state of the agent's LAN and internet connection. Older agents do not send this field.
     pub path: Option<PathState>,
     /// The number of targets whose host names can't be resolved, including the targets in `stale`.
     pub unresolved: u64,
-    /// The unresolved targets that are still probed at cached addresses, up to `STALE_TARGETS_MAX`.
+    /// The targets whose names can't be resolved but that are still probed at cached addresses. At
+    /// most `STALE_TARGETS_MAX` are listed.
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<HostUptime>,
@@ -266,14 +269,15 @@ pub enum Message {
         at: Wall,
         status: Option<Status>,
     },
-    /// From a manager: the last sequence number that it has stored for each epoch.
+    /// Sent by a manager to say where the agent should resume: the last sequence number that the
+    /// manager has stored for each epoch (agent run).
     Resume(Vec<Cursor>),
     /// From a manager: all records up to `seq` are stored durably.
     Ack {
         epoch: Epoch,
         seq: u64,
     },
-    /// From an agent: the records that follow belong to this epoch.
+    /// Sent by an agent to announce which epoch (agent run) the following records belong to.
     Epoch(Epoch),
     /// From an agent: the latest states of its targets, as of record `seq`.
     Now {
@@ -290,7 +294,8 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// From a manager: the agent must withdraw its guess that its internet connection is down.
+    /// Sent by a manager to tell the agent to stop assuming that the agent's internet connection is
+    /// down.
     Overrule,
     /// The reason why the sender is closing the session.
     Bye {

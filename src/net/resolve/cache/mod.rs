@@ -16,14 +16,15 @@ use crate::model::{FailureKind, Mono};
 pub const FRESH_FOR: Duration = Duration::from_secs(20);
 /// The minimum pause before a failed lookup is repeated in the background (RFC 9520, section 3.2).
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// How long after a lookup the addresses may be used without waiting for the next one.
+/// How long the addresses from a lookup may be used without waiting for a new lookup.
 const RECENT_FOR: Duration = Duration::from_secs(300);
 /// How long lookups must keep failing before cached addresses count as stale. The first failure is
 /// noticed up to [`FRESH_FOR`] late, so this is about half a minute after the name server failed.
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// How long a lookup may be pending before it counts as failing.
 const HANGING_AFTER: Duration = Duration::from_secs(3);
-/// The maximum number of addresses per name, and of preferred addresses.
+/// The maximum number of addresses cached for a name. The list of preferred addresses has the same
+/// limit.
 const ADDRS_MAX: usize = 32;
 
 /// The prefix that the standard library adds to the text of `gai_strerror`.
@@ -39,7 +40,8 @@ const NEGATIVE_TEXTS: [(&str, &str); 8] = [
     ("name has no usable address", NO_ADDRESS), // musl
     ("no address associated with name", NO_ADDRESS), // OpenBSD
 ];
-/// The corresponding codes on Windows: `WSAHOST_NOT_FOUND` and `WSANO_DATA`.
+/// The Windows error codes for a name that does not exist or has no address: `WSAHOST_NOT_FOUND`
+/// and `WSANO_DATA`.
 const NEGATIVE_CODES: [(i32, &str); 2] = [(11001, NO_NAME), (11004, NO_ADDRESS)];
 
 const NO_NAME: &str = "there is no such name";
@@ -74,7 +76,8 @@ impl DnsAnswer {
         Ok(DnsAnswer::Addrs(addrs))
     }
 
-    /// Returns whether this answer adds nothing to `previous`.
+    /// Returns whether this answer contains only addresses that are already in `previous`, or both
+    /// answers are negative.
     fn repeats(&self, previous: &DnsAnswer) -> bool {
         match (self, previous) {
             (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(known)) => {
@@ -97,7 +100,7 @@ pub struct CachedName {
     finished_at: Option<Mono>,
     /// When the lookup that is queued or running was requested.
     pending_since: Option<Mono>,
-    /// When the first lookup after the latest answer was requested.
+    /// The request time of the first lookup since a name server last answered.
     unanswered_since: Option<Mono>,
     /// The addresses that have accepted connections, most recent first.
     preferred: Vec<SocketAddr>,
@@ -129,12 +132,13 @@ impl CachedName {
         matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
     }
 
-    /// Returns whether there are addresses that can be used without waiting for a lookup.
+    /// Returns whether the cached addresses are recent enough to be used without waiting for a
+    /// lookup.
     pub fn has_recent_addrs(&self, now: Mono) -> bool {
         self.has_addrs() && self.finished_at.is_some_and(|at| now.since(at) < RECENT_FOR)
     }
 
-    /// Returns whether there are addresses, but the latest lookup is pending or has failed.
+    /// Returns whether addresses are cached, but the latest lookup is pending or has failed.
     pub(super) fn is_unconfirmed(&self) -> bool {
         self.has_addrs() && (self.is_pending() || self.last_lookup_failed())
     }
@@ -154,7 +158,8 @@ impl CachedName {
         self.has_addrs() && (still_failed || still_hangs)
     }
 
-    /// Restarts the period after which failing lookups make the entry stale.
+    /// Disregards the lookup failures so far, so that only failures from `now` on can make the
+    /// cached addresses stale.
     pub(super) fn excuse_failures(&mut self, now: Mono) {
         self.unanswered_since = if self.is_pending() { Some(now) } else { None };
     }
@@ -229,7 +234,8 @@ impl CachedName {
         self.preferred.truncate(ADDRS_MAX);
     }
 
-    /// Returns whether the result of a probe that started at `since` must be discarded.
+    /// Returns whether a probe that started at `since` used outdated DNS data, so that its result
+    /// must be discarded.
     ///
     /// This is the case if the name has since ceased to exist, or if `has_failed` is set and the
     /// name has since gained an address.

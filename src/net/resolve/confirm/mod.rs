@@ -20,7 +20,7 @@ use crate::sys::clock;
 use crate::sys::files;
 
 const DNS_PORT: u16 = 53;
-/// How long to wait for each server, in the first and the second round.
+/// How long to wait for each name server on the first and the second attempt.
 const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 /// The number of servers that the system's resolver uses (`MAXNS`).
 const SERVERS_MAX: usize = 3;
@@ -44,7 +44,8 @@ pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
             }
             let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
             if config.has_records(host, &TIMEOUTS)? {
-                // The name server may have recovered a moment ago.
+                // The name does exist, so look it up again: the name server may have just
+                // recovered.
                 return system_lookup(host);
             }
             Err(error)

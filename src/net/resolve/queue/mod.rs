@@ -32,7 +32,7 @@ struct GroupState {
 #[derive(Debug)]
 pub(super) struct LookupQueue {
     groups: HashMap<Group, GroupState>,
-    /// The groups that have waiting lookups, in the order of their turns.
+    /// The groups that have waiting lookups, in round-robin order.
     turns: VecDeque<Group>,
     free_threads: usize,
 }

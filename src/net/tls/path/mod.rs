@@ -148,7 +148,8 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
             }
             match self.verify(issuer, &last) {
                 None => trust = trust.min(Trust::Unsupported),
-                // Unrelated self-signed certificates often share a name such as `localhost`.
+                // Unrelated self-signed certificates often share a name such as `localhost`, so
+                // this signature mismatch is not an error.
                 Some(false) if is_self_issued => {}
                 Some(false) => trust = trust.min(Trust::OtherKey),
                 Some(true) => {

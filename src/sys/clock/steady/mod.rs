@@ -11,7 +11,8 @@ use std::time::Duration;
 use crate::base::units::format_age;
 use crate::model::{Mono, Wall};
 
-/// Differences above this many milliseconds are steps. Smaller ones are routine adjustments.
+/// A clock difference of more than this many milliseconds counts as a sudden jump. Smaller
+/// differences are routine adjustments.
 const JUMP_MS: u64 = 500;
 /// How long the host's clock must be stable after a step before its time is adopted.
 pub const STEP_SETTLE_TIME: Duration = Duration::from_secs(300);
@@ -43,10 +44,11 @@ impl Reading {
 pub struct SteadyClock {
     /// This clock's time at monotonic time 0, in milliseconds.
     zero_ms: i64,
-    /// While the host's clock is unset, the time that it must reach to be considered set.
+    /// If the host's clock has not been set yet, the earliest time that it must show to count as
+    /// set.
     unset_until: Option<Wall>,
-    /// A step that has not been adopted yet: the host clock's [`Reading::zero_ms`], and when it was
-    /// first seen.
+    /// A jump of the host's clock that this clock has not followed yet: the host clock's new
+    /// [`Reading::zero_ms`], and when the jump was first seen.
     pending_step: Option<(i64, Mono)>,
     slept_ms: u64,
     /// The latest time that [`SteadyClock::now`] has returned.
@@ -56,11 +58,12 @@ pub struct SteadyClock {
 /// A change in the relation between the host's clock and the steady clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClockChange {
-    /// The host's clock stepped by this many milliseconds, and is being ignored.
+    /// The host's clock jumped by this many milliseconds. The steady clock ignores the jump for
+    /// now.
     Jumped(i64),
     /// The host's clock agrees with the steady clock again.
     Back,
-    /// The host's time was adopted, which moved the steady clock by this many milliseconds.
+    /// The steady clock was set to the host's time, which moved it by this many milliseconds.
     Set(i64),
 }
 

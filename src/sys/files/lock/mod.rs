@@ -59,7 +59,8 @@ mod system {
     use crate::sys::clock;
 
     const LOCK: &str = "lock";
-    /// How long to wait for the holder of the abstract socket to bind the socket in the directory.
+    /// How long to wait for a process that holds the abstract socket to also bind the lock socket
+    /// in the data directory.
     const BIND_TIMEOUT: Duration = Duration::from_secs(1);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -77,7 +78,8 @@ mod system {
             return UnixDatagram::unbound()
                 .map_or(true, |socket| socket.connect(dir.join(LOCK)).is_ok());
         }
-        // Without a socket in the directory, compare the device and inode in the abstract name.
+        // The directory has no lock socket, so identify it by the device and inode numbers in the
+        // abstract socket's name.
         let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
         let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
         abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)

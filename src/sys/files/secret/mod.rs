@@ -131,7 +131,7 @@ pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
         .context(|| format!("write key file {}", path.display()))
 }
 
-/// The side of a link that uses a key file.
+/// The side of the agent-manager connection that a key file belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyHolder {
     /// An agent, which may hold its own keys but never a master key.
@@ -141,7 +141,8 @@ pub enum KeyHolder {
 }
 
 impl KeyHolder {
-    /// Checks that the keys suit this holder, and derives the agent's keys from any master keys.
+    /// Checks that this side of the connection may hold these keys, and derives the agent's keys
+    /// from any master keys.
     fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
         let shown = path.display();
         match (self, keys.first().map(|key| key.agent.as_ref())) {

@@ -102,7 +102,8 @@ fn system_zone() -> Option<Zone> {
         let Some(zone) = zone_from_setting(String::from_utf8_lossy(&setting).trim()) else {
             continue;
         };
-        // The name can be out of date, so use it only if it matches the zone file.
+        // The stored zone name can be out of date, so use it only if that zone matches the
+        // machine's zone file.
         let is_current = content
             .as_ref()
             .is_none_or(|content| Zone::from_tzif(zone.name(), content).as_ref() == Some(&zone));

@@ -23,8 +23,8 @@ use crate::model::{Name, Sample, Wall};
 use crate::sys::files::{self, disk};
 use crate::sys::log;
 
-/// The time between two results counts as a pause in probing if it exceeds the average by this
-/// factor.
+/// An interval between two results counts as a pause in probing if it exceeds the average interval
+/// by this factor.
 const PAUSE_FACTOR: u64 = 3;
 /// Compaction must shrink a segment to less than this fraction of its size to be worthwhile.
 const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
@@ -106,8 +106,8 @@ struct Window {
     from: Wall,
     kept: Vec<Piece>,
     rows: Vec<(Name, Vec<(Wall, u64)>)>,
-    /// For each target, the index in `rows` of the series of successful results that is being
-    /// collected.
+    /// For each target, the index in `rows` at which its current series of successful results is
+    /// being collected.
     series_index: HashMap<Name, usize>,
     /// For each target, how often a failure has ended one series of successful results and started
     /// another.
@@ -223,8 +223,8 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // Each summary line needs its own sequence number. There are at least as many
-                    // numbers as series of results, so every batch gets a line.
+                    // Each summary line needs its own sequence number. Enough numbers are available
+                    // for all batches, because every summarised result had one.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;
@@ -247,7 +247,7 @@ fn is_plain(sample: &Sample) -> bool {
     sample.ok() && is_prompt && !sample.is_syn_retransmitted() && sample.tls.is_none()
 }
 
-/// Splits statistics into batches that each fit in one summary line.
+/// Splits per-target statistics into batches that each fit on one line of the journal.
 fn batches(mut rest: &[TargetSummary]) -> Vec<&[TargetSummary]> {
     let mut batches = Vec::new();
     while !rest.is_empty() {

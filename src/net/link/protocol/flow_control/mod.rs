@@ -15,8 +15,8 @@ use crate::model::{Epoch, Mono};
 pub const WINDOW_START: u64 = 64 * 1024;
 /// The smallest window, in bytes.
 pub const WINDOW_MIN: u64 = 16 * 1024;
-/// An acknowledgement that arrives within this time lets the window grow. The value allows for a
-/// manager delaying acknowledgements by half a second even on a fast link.
+/// An acknowledgement that arrives within this time lets the send window grow. The value takes into
+/// account that a manager delays acknowledgements by up to half a second, even on a fast link.
 pub const PROMPT_ACK: Duration = Duration::from_secs(2);
 /// An acknowledgement that takes longer than this shrinks the window.
 pub const LATE_ACK: Duration = Duration::from_secs(4);
@@ -26,14 +26,14 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 /// A batch of data that has been sent but not yet acknowledged.
 #[derive(Debug, Clone, Copy)]
 struct Batch {
-    /// The epoch and sequence number of the batch's last record.
+    /// The journal position (epoch and sequence number) of the batch's last record.
     epoch: Epoch,
     seq: u64,
     /// The time at which the start of the batch was sent.
     at: Mono,
     /// The total number of bytes sent in the session, up to the end of the batch.
     sent: u64,
-    /// The number of bytes in flight at the end of the batch.
+    /// The number of unacknowledged bytes just after the batch was sent.
     in_flight: u64,
 }
 
@@ -46,8 +46,8 @@ pub struct SendWindow {
     /// The number of sent bytes that are known to have arrived.
     arrived: u64,
     batches: VecDeque<Batch>,
-    /// The request that was sent to test a stalled send window, if it is still unanswered: when it
-    /// was sent, and the last batch before it.
+    /// The unanswered request, if any, that was sent to test a stalled connection. Holds the time
+    /// of the request and the last batch sent before it.
     probe: Option<(Mono, Batch)>,
 }
 
@@ -98,8 +98,8 @@ impl SendWindow {
         self.sent += bytes as u64;
     }
 
-    /// Records that the data sent so far ends with record `seq`, whose acknowledgement will cover
-    /// it.
+    /// Notes that the data sent so far ends with record `seq`, so that an acknowledgement of that
+    /// record confirms all of the data.
     pub fn mark(&mut self, epoch: Epoch, seq: u64, now: Mono) {
         let in_flight = self.sent - self.arrived;
         let last = self.batches.back_mut();
@@ -157,7 +157,8 @@ impl SendWindow {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };
-        // A prompt answer shows that the link did not cause the delay, so keep the window's size.
+        // A prompt answer shows that the network did not cause the missing acknowledgements, so
+        // don't shrink the send window.
         let window = self.window;
         self.acknowledge(batch.epoch, batch.seq, now);
         if now.since(sent_at) <= PROMPT_ACK {

@@ -44,12 +44,13 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// Creates a refusal whose reason is also sent to the peer.
+    /// Creates a handshake failure whose reason is both logged and sent to the peer.
     pub fn with_reply(text: String) -> Refusal {
         Refusal { reply: Some(text.clone()), text, kind: ErrorKind::Other }
     }
 
-    /// Creates a refusal whose reason is only logged. The peer receives [`AUTHENTICATION_FAILED`].
+    /// Creates a handshake failure whose reason is only logged. The peer receives
+    /// [`AUTHENTICATION_FAILED`].
     pub fn unauthenticated(text: impl Into<String>) -> Refusal {
         Refusal {
             text: text.into(),
@@ -58,7 +59,7 @@ impl Refusal {
         }
     }
 
-    /// Creates a refusal that sends nothing to the peer.
+    /// Creates a handshake failure that is not reported to the peer.
     pub fn without_reply(text: impl Into<String>) -> Refusal {
         Refusal { text: text.into(), reply: None, kind: ErrorKind::Other }
     }
@@ -149,7 +150,8 @@ fn derive_key(secret: &[u8; 32], purpose: &str, side: Side) -> [u8; 32] {
 
 /// The second stage of the handshake: the secrets that both sides have derived.
 pub struct Secrets {
-    /// A secret unique to this session. When an agent joins, it becomes the agent's permanent key.
+    /// A secret unique to this session. If a new agent joins the fleet in this session, the secret
+    /// becomes that agent's permanent key.
     pub session_secret: [u8; 32],
     /// The IP address at this end of the connection, which an agent reports in its hello.
     pub(crate) own_addr: Option<IpAddr>,
