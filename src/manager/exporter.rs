@@ -38,7 +38,7 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// How often the histories are checked for new results.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The minimum time between two saves of the progress file.
+/// The minimum time between two saves of the file that records an export's progress.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The approximate maximum number of records in a batch.
 const BATCH_RECORDS: usize = 5_000;
@@ -51,7 +51,8 @@ const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], ev
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The position of the last exported record in each agent run, or `None` before the first poll.
+    /// For each run of each agent, the position of the last exported record. `None` before the
+    /// first poll.
     places: Option<Positions>,
     /// The number of results that the receiver has accepted.
     pub delivered: u64,
@@ -138,7 +139,8 @@ impl Exports {
         }
     }
 
-    /// Returns each export's health, for use in alerts, and the reason if it is disabled.
+    /// Returns the health of each export, which alerts are based on. For a disabled export, also
+    /// returns the reason.
     pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.facts).clone()
     }
@@ -264,7 +266,8 @@ impl Export {
     fn collect(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool> {
         let Outbox { tail, names, clocks, matchers, text, results, missed, .. } = outbox;
         let fleet = manager.fleet();
-        // An export that is limited to groups must not reveal agents outside those groups.
+        // If the export is limited to certain groups, it must not reveal agents outside those
+        // groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
         let part =
             if has_only_groups { fleet.select(&self.rule.targets) } else { Selection::default() };
@@ -347,8 +350,8 @@ impl Export {
         Ok(())
     }
 
-    /// Adds a completed batch to the progress, and logs refusals, missed records and recovery from
-    /// a failure.
+    /// Adds a completed batch to the export's progress. Logs any rejected results, any missed
+    /// records, and the end of a delivery failure.
     fn commit_batch(&self, manager: &Shared, outbox: &mut Outbox) {
         let refusal = outbox.refused.take();
         let refused = refusal.as_ref().map_or(0, |(count, _)| *count);

@@ -36,7 +36,8 @@ pub const READ: FileOperation = FileOperation("@read", |path, _| {
 ///
 /// The input is the length of the expected content as a little-endian `usize`, the expected
 /// content, and the new content. The output is `None` if the file has changed in the meantime. If
-/// the new content has a target's password or token, other users lose access to the file.
+/// the new content includes a target's password or token, the file is made unreadable to other
+/// users.
 pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let contents = input
         .split_first_chunk()
@@ -96,8 +97,8 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
         .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
-/// Waives the key check if root is working on another user's fleet file, because root must not open
-/// paths that the user chose.
+/// Returns the rule for checking key files. The check is skipped if root is working on another
+/// user's fleet file, because root must not open paths that this user chose.
 fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
     if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }
@@ -200,7 +201,8 @@ pub enum CatalogueSource {
 /// file.
 pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<CatalogueSource> {
     let mut loader = ZoneLoader::default();
-    // Errors are ignored: a window whose zone file no longer exists is interpreted in UTC.
+    // Ignore errors. If the time zone file of a maintenance window no longer exists, the window is
+    // interpreted in UTC.
     let mut load_zone = |window: &mut Maintenance| {
         load_window_zones(from_mut(window), &mut loader, &mut Problems::default());
     };
@@ -227,7 +229,7 @@ fn read_if_exists(path: &Path, bytes_max: usize) -> Result<Vec<u8>> {
     if files::exists(path) { files::read_bounded(path, bytes_max) } else { Ok(Vec::new()) }
 }
 
-/// Returns whether a data directory has any history, or a manager has ever loaded a fleet in it.
+/// Returns whether a data directory contains any history, or has ever been used to load a fleet.
 fn has_been_used(data: &Path) -> bool {
     let has_records = files::list_dir(&data.join("history")).is_ok_and(|names| !names.is_empty());
     let traces = [last_path_file(data), data.join(EDITS_FILE), data.join("days.json")];
@@ -256,7 +258,7 @@ pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
     let path = absolute_path(path);
     let path = path.to_string_lossy();
     if !has_content(&last_path_file(data), path.as_bytes()) {
-        // The existing copy belongs to a different fleet file.
+        // Remove the existing copy, because it was made from a different fleet file.
         files::remove(&copy)?;
         files::replace(&last_path_file(data), path.as_bytes())?;
     }

@@ -31,8 +31,8 @@ impl Pin {
     }
 }
 
-/// Applies `pins` to the targets for which neither the target nor its group lists any agents.
-/// Returns the names of those targets.
+/// Applies `pins`, which restrict targets to certain agents, and returns the names of the affected
+/// targets. A target is only affected if neither it nor its group lists any agents.
 pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     let mut pinned = Vec::new();
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
@@ -72,15 +72,16 @@ fn load(data: &Path) -> Vec<Pin> {
     files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
 }
 
-/// The content of a fleet file after the saved pins have restricted its targets to certain agents.
+/// The content of a fleet file after applying the saved pins, which restrict targets to certain
+/// agents.
 pub(crate) struct Pinned {
     pub bytes: Vec<u8>,
     /// The targets that the saved pins restrict to certain agents.
     pub targets: Vec<Name>,
 }
 
-/// Applies the pins in the data directory to the content of a fleet file. Invalid content is
-/// returned as it is, so that its errors keep their positions.
+/// Applies the saved pins (restrictions of targets to certain agents) to the content of a fleet
+/// file. Invalid content is returned unchanged, so that errors refer to the right positions.
 pub(crate) fn apply_saved(data: &Path, bytes: Vec<u8>) -> Pinned {
     let pins = load(data);
     if !pins.is_empty() {

@@ -39,12 +39,13 @@ pub use crate::compat::in_manager_shared::*;
 /// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
 /// means that the unit was left out.
 pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
-/// A repeated failure is reported again if it has not occurred for this long.
+/// A recurring failure is logged again only after it has not occurred for this long.
 const FAILING_FOR: Duration = Duration::from_secs(300);
 /// Storage counts as working again after this long without an error. Failed writes are retried far
 /// more often.
 const STORES_AFTER: Duration = Duration::from_secs(30);
-/// Maximum number of distinct failures remembered for deduplication, including refused agents.
+/// Maximum number of distinct failures, including refused agent connections, that are remembered so
+/// that they aren't logged repeatedly.
 const FAILING_MAX: usize = 100;
 
 /// How long to wait for an agent's first keepalive, which it sends right after the handshake.
@@ -84,7 +85,7 @@ pub struct Shared {
     fleet: Mutex<Arc<Fleet>>,
     /// The value of [`Board::last_sequence_numbers`] when the events were last saved.
     events_saved: Mutex<(u64, u64)>,
-    /// The number of the last event that [`Shared::take_notices`] has processed.
+    /// The sequence number of the last event that [`Shared::take_notices`] has processed.
     noticed: Mutex<u64>,
     /// Repeated failures, and when each last occurred.
     failing: Mutex<HashMap<String, Mono>>,
@@ -205,8 +206,8 @@ impl Shared {
         *self.http_address.lock().expect("the HTTP address") = address;
     }
 
-    /// Returns the menu command that adds the agent at `address`, or `None` if there is no agent or
-    /// another manager has given it targets.
+    /// Returns the menu command that adds the agent at `address`. Returns `None` if no agent is
+    /// listening there, or if another manager has given it targets.
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
@@ -280,7 +281,8 @@ impl Shared {
         Ok(done)
     }
 
-    /// Updates the silences of renamed targets, and deletes those of forgotten ones.
+    /// Updates the silences of renamed targets, and deletes those of targets that were removed with
+    /// their data.
     pub fn apply_renames(&self, catalogue: &Catalogue) {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
@@ -326,7 +328,8 @@ impl Shared {
         self.notifier.notify();
     }
 
-    /// Logs a failure that will be retried. Repeats of the same text are suppressed while they last.
+    /// Logs a failure that will be retried. The same text is not logged again while the failure
+    /// persists.
     pub fn report_failure(&self, text: String) {
         let now = clock::mono();
         let mut failing = self.failing.lock().expect("failing");

@@ -30,7 +30,8 @@ const TARGETS_NAMED_MAX: usize = 20;
 /// Maximum number of incidents that one event describes.
 const INCIDENTS_NAMED_MAX: usize = 5;
 
-/// A set of targets that one agent can't check for the same reason, as reported to a receiver.
+/// A problem that was reported to a receiver: one agent can't check a set of targets, all for the
+/// same reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incident {
     pub(super) agent: Name,
@@ -45,8 +46,8 @@ object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 
 /// The monitoring state as one alert receiver sees it.
 pub(super) struct Observer<'a> {
-    /// The targets that agents can't check, limited to those that concern the receiver and that no
-    /// other message explains.
+    /// The targets that agents can't check. Only includes those that concern the receiver and that
+    /// no other message explains.
     pub spots: &'a [BlindSpot<'a>],
     pub sight: &'a dyn Fn(&Name) -> Visibility,
     pub group_wait: Duration,
@@ -67,7 +68,8 @@ pub(super) struct Review {
     pub agents: BTreeMap<Name, AgentReview>,
     /// Whether the receiver's incidents have changed in a way that needs no message.
     pub has_edited: bool,
-    /// When the next target that can't be checked is due to open an incident.
+    /// The earliest time at which another incident is due to be opened for a target that can't be
+    /// checked.
     pub next_at: Option<Wall>,
 }
 
@@ -122,8 +124,8 @@ fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) 
     has_dropped
 }
 
-/// Returns the blind spots (targets that an agent can't check) that are not part of any incident,
-/// deduplicated by agent, cause and target.
+/// Returns the entries for targets that an agent can't check and that no incident includes yet.
+/// Each combination of agent, cause and target appears once.
 fn unreported<'s, 'a>(
     incidents: &[Incident],
     spots: &'s [BlindSpot<'a>],
@@ -136,8 +138,8 @@ fn unreported<'s, 'a>(
 }
 
 impl Incident {
-    /// Opens an incident for targets that one agent can't check for the same reason. `spots` must
-    /// not be empty.
+    /// Opens one incident for the targets in `spots`, which an agent can't check. `spots` must not
+    /// be empty, and all its entries must have the same agent and cause.
     fn open(spots: &[&BlindSpot<'_>], now: Wall) -> Incident {
         let first = spots[0];
         // Skip new targets whose first result is not overdue yet, because they may be healthy.
@@ -154,7 +156,7 @@ impl Incident {
     }
 
     /// Returns whether this incident's message also explains why the target in `spot` can't be
-    /// checked, although it didn't list that target.
+    /// checked, even though the message didn't list that target.
     fn covers(&self, spot: &BlindSpot<'_>) -> bool {
         self.agent == *spot.agent
             && self.cause == spot.cause
@@ -162,8 +164,8 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns when the last of the incident's unmuted targets could be checked again, or `None` if
-    /// the incident is still open.
+    /// Returns the time by which all of the incident's unmuted targets could be checked again, or
+    /// `None` if the incident is still open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
@@ -234,7 +236,8 @@ impl AgentReview {
         }
         parts
             .extend(self.ongoing.iter().filter_map(|old| describe_open(old, "still cannot check")));
-        // Several causes may have ended for the same targets.
+        // Remove repeated phrases, which occur if several incidents about the same targets have
+        // ended.
         parts.dedup();
         if parts.is_empty() {
             return format!("{agent} has no unchecked targets left");

@@ -24,7 +24,8 @@ use crate::model::alert::{Change, Subject};
 use crate::model::maintenance::Span;
 use crate::model::{Certificate, Wall};
 
-/// Maximum time for which an outage is held back because it may have another cause.
+/// Maximum delay before an outage is announced, if a failure of the agent's uplink or of a parent
+/// target might explain it.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
 /// Maximum time to wait for an agent's first report on a target.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
@@ -54,8 +55,8 @@ impl SubjectIndex {
 /// A finished outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FinishedOutage {
-    /// The sequence number across all targets, starting at 1, in order of discovery. It is 0 if the
-    /// outage triggers no notification.
+    /// The outage's sequence number. The outages of all targets are numbered from 1 in order of
+    /// discovery. The number is 0 if the outage triggers no notification.
     pub no: u64,
     pub from: Wall,
     pub until: Wall,
@@ -68,14 +69,14 @@ object_fields!(FinishedOutage: no, from, until);
 pub(super) struct AnnouncedTarget {
     /// The last announced condition of the target.
     pub announced: Option<TimedCondition>,
-    /// The last announced condition of its certificate.
+    /// The last announced condition of the target's TLS certificate.
     pub certificate: Option<TimedCondition>,
     /// The last announcement on whether the target is down for only some of its agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
-    /// The next scheduled evaluation: when the certificate crosses an expiry threshold, or a
-    /// disagreement between agents becomes a partial outage.
+    /// When the target must next be evaluated, either because its certificate crosses an expiry
+    /// threshold or because its agents have disagreed for long enough to count as a partial outage.
     pub timer_at: Option<Wall>,
     pub muted: Option<Cause>,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
@@ -94,7 +95,8 @@ pub(super) struct AnnouncedTarget {
     pub visible_at: Wall,
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
-    /// The periods within outages that reports don't count as downtime, in chronological order.
+    /// The periods that lie within outages but that reports don't count as downtime, in
+    /// chronological order.
     pub gaps: Vec<Span>,
 }
 
@@ -120,7 +122,7 @@ impl Board {
         }
         let previous = announced.replace(current);
 
-        // A target that is healthy when first seen needs no event.
+        // Don't emit an event for a target whose first known condition is healthy.
         let is_agent = matches!(what, SubjectIndex::Agent(_));
         if previous.is_none() && current.condition == Condition::Fine && !is_agent {
             return;
@@ -175,8 +177,8 @@ impl Board {
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns the target's state, ignoring any agent that sees it down but whose latest probe
-    /// succeeded or whose failures may have another cause.
+    /// Returns the target's state, based only on reliable evidence. An agent that sees the target
+    /// down is ignored if its latest probe succeeded, or if its failures may have another cause.
     fn certain_state(&self, target: TargetNo) -> State {
         let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
             State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
@@ -193,8 +195,8 @@ impl Board {
             && rows.any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns whether the target in `row` was assigned to its agent so recently that the agent's
-    /// first report on it is still expected.
+    /// Returns whether the manager is still waiting for an agent's first report on a recently
+    /// assigned target. `row` identifies the agent and the target.
     fn awaits_first_report(&self, row: RowNo, now: Wall) -> bool {
         let announced = self.agents[self.plan.agents[row]].announced;
         let is_disconnected = announced.is_some_and(|fact| fact.condition == Condition::Away);
@@ -202,8 +204,8 @@ impl Board {
         !row.reported && !is_disconnected && now.since(row.created_at) < REPORTS_WITHIN
     }
 
-    /// Returns whether the failure that one agent sees may be due to an outage of its uplink or of
-    /// a parent target.
+    /// Returns whether an agent's failures to reach `target` could be explained by an outage of the
+    /// agent's uplink, or of a target that `target` depends on.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
         let since = self.verdicts.row(row).latest().map(|(_, since)| since);
         let anchors = self.anchors_for(row);
@@ -212,8 +214,9 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the anchors (targets that test the agent's uplink) whose outage would explain
-    /// failures in `row`. The list is empty for a heartbeat.
+    /// Returns the targets that test the uplink of the agent in `row`. If they are down, they
+    /// explain that agent's other failures. The list is empty if the target in `row` is a
+    /// heartbeat.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -221,8 +224,8 @@ impl Board {
         &self.plan.anchors[self.plan.agents[row]]
     }
 
-    /// Returns whether at least one of these agent-target pairs is being probed, but none has had a
-    /// successful probe since `since`.
+    /// Returns whether at least one of the agent-target pairs in `rows` is being probed, and none
+    /// of them has had a successful probe after the time `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.verdicts.row(row).state() {
             State::Stale => false,
@@ -241,12 +244,13 @@ impl Board {
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
-            // The time at which the agent reports having lost its network: zero if it is online,
-            // and `None` if unknown.
+            // When the agent lost its network, according to its own report. The time is zero if the
+            // agent is online, and `None` if that is unknown.
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {
-            // Use the raw timelines, because `FleetTimelines::row` itself depends on the uplink's state.
+            // Use the timelines as measured. Those from `FleetTimelines::row` can't be used,
+            // because they depend on the uplink's state.
             let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
             let is_up = states.any(|state| state.is_responding() == Some(true));
             (is_up, self.verdicts.uplink_down(agent))
@@ -299,7 +303,8 @@ impl Board {
         }
     }
 
-    /// Returns the rows of the agents whose own view of the target is consistent with `condition`.
+    /// Returns the agent-target pairs of `target` in which the agent's own results are consistent
+    /// with `condition`.
     pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {

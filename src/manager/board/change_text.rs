@@ -21,7 +21,7 @@ use crate::model::{Rules, Wall};
 
 /// Maximum number of agents or targets listed by name in one description.
 pub const MAX_LISTED_NAMES: usize = 4;
-/// Maximum number of unchecked targets listed by name in one description.
+/// Maximum number of targets that are named in a message about targets that can't be checked.
 const LOST_MAX: usize = 20;
 
 impl Board {
@@ -213,8 +213,8 @@ fn duration_suffix(change: &Change) -> String {
     }
 }
 
-/// Names the agents that made an observation, out of `all`: `from attic, cellar` or `from all 3
-/// agents`.
+/// Describes which agents observed something, as in `from attic, cellar` or `from all 3 agents`.
+/// `all` is the total number of agents.
 pub fn describe_observers(agents: &[impl Borrow<str>], all: usize) -> String {
     match agents.len() {
         count if count == all && all > 1 => format!("from all {all} agents"),

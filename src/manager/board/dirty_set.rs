@@ -28,7 +28,8 @@ use crate::model::maintenance::Pattern;
 pub(super) struct DirtySet {
     /// The agent-target pairs whose state may have changed, without duplicates.
     rows: Vec<RowNo>,
-    /// The targets that the next round must evaluate even if no agent's view of them has changed.
+    /// The targets that the next round must evaluate, even if none of their per-agent states has
+    /// changed.
     targets: BTreeSet<TargetNo>,
     /// For each agent-target pair, a timer for the earliest time at which its last result can
     /// become stale.
@@ -46,8 +47,7 @@ pub(super) struct DirtySet {
 }
 
 impl DirtySet {
-    /// Queues one agent's view of a target for re-evaluation, if new input may have changed its
-    /// timeline.
+    /// Queues an agent-target pair for re-evaluation if new input may have changed its timeline.
     pub fn mark_dirty(&mut self, no: RowNo, row: &mut LiveRow) {
         let may_have_changed = row.current().changed || row.is_stale;
         if may_have_changed && !row.is_dirty {
@@ -68,8 +68,8 @@ impl Board {
         }
         let before = self.last_event();
         self.run_round(now, muted);
-        // The check rebuilds the dirty set, so running it in every round would hide bugs in the
-        // timers.
+        // Run the consistency check only occasionally. It rebuilds the dirty set, so running it in
+        // every round would hide bugs in the timers.
         #[cfg(test)]
         if now.0 / 1_000 % 5 == 0 {
             self.check_round(now, muted);
@@ -77,7 +77,7 @@ impl Board {
         self.last_event() > before
     }
 
-    /// Queues every target, and every agent's view of it, for re-evaluation.
+    /// Queues every target and every agent-target pair for re-evaluation.
     pub(super) fn mark_all_dirty(&mut self) {
         let targets = TargetNo::all(&self.targets).collect();
         self.dirty = DirtySet { targets, ..DirtySet::default() };
@@ -87,7 +87,7 @@ impl Board {
         }
     }
 
-    /// Returns whether any agent's view of a target is waiting to be re-evaluated.
+    /// Returns whether any agent-target pair is waiting to be re-evaluated.
     pub fn has_changes(&self) -> bool {
         !self.dirty.rows.is_empty()
     }
@@ -191,7 +191,7 @@ impl Board {
     }
 
     /// Recomputes each per-agent timeline that has new input or has just gone stale, and returns
-    /// the targets to evaluate.
+    /// the targets that need to be evaluated.
     pub(super) fn update_timelines(&mut self, now: Wall) -> BTreeSet<TargetNo> {
         let mut targets = std::mem::take(&mut self.dirty.targets);
         let dirty = std::mem::take(&mut self.dirty.rows);

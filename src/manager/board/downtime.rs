@@ -13,13 +13,13 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall};
 
-/// Maximum number of periods per target that are remembered as not counting towards downtime. The
-/// oldest are dropped first.
+/// Maximum number of periods per target that are remembered so that they can be subtracted from its
+/// downtime. The oldest are dropped first.
 const GAPS_MAX: usize = 256;
 
 impl Board {
-    /// Updates the periods within a target's outages that don't count as downtime, based on its
-    /// timeline.
+    /// Uses a target's timeline to update the list of periods that lie within its outages but don't
+    /// count as downtime.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         let timeline = self.verdicts.target(target);
         let known = &self.targets[target].gaps;
@@ -77,7 +77,8 @@ fn is_problem(state: State) -> bool {
     matches!(state, State::Down | State::Slow)
 }
 
-/// Returns the periods without a known state that interrupt or follow a down or slow period.
+/// Returns the periods in which the state was not known, if they interrupt or follow a down or slow
+/// period.
 fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();
     let mut has_problem = false;

@@ -26,7 +26,8 @@ use crate::model::{Name, Wall};
 pub const EVENTS_MAX: usize = 200;
 /// Maximum number of finished outages kept per target.
 const ENDED_MAX: usize = 64;
-/// How long after an agent connects to wait for other agents to connect with their backlogs.
+/// How long to wait, after one agent has connected, for other agents to connect and deliver their
+/// backlogs.
 const OTHERS_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum total number of finished outages kept for removed targets.
 const LEFT_MAX: usize = 1_000;
@@ -59,10 +60,11 @@ pub struct SavedAnnouncements {
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The edit time of the fleet file that the saved target names come from. It is used to apply
-    /// later renames.
+    /// The edit time of the fleet file from which the saved target names were taken. Renames after
+    /// this time still have to be applied.
     pub named_at: Option<Wall>,
-    /// The start and end of each period within an outage that reports don't count as downtime.
+    /// The periods that lie within a target's outage but that reports don't count as downtime, each
+    /// with its start and end.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
 }
 
@@ -79,7 +81,7 @@ object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down,
 object_fields!(TargetState: target, condition, since);
 
 impl Board {
-    /// Creates a board without a fleet from the state saved before a restart.
+    /// Restores the state that was saved before a restart. No fleet is set yet.
     pub fn from_saved(mut before: SavedAnnouncements) -> Board {
         let events = std::mem::take(&mut before.events).into();
         Board { events, ended: before.ended, saved_state: Some(before), ..Board::default() }
@@ -118,8 +120,8 @@ impl Board {
         saved
     }
 
-    /// Applies the state saved before a restart to the current fleet, and restores the finished
-    /// outages of targets that were added back.
+    /// Applies the state saved before a restart to the current fleet. Also restores the finished
+    /// outages of targets that were removed and have been added back.
     pub(super) fn restore_announced(&mut self) {
         let before = self.saved_state.take();
         let catalogue = Arc::clone(&self.catalogue);
@@ -242,8 +244,8 @@ impl Board {
         recorded.until = outage.until;
     }
 
-    /// Records a target's newly finished outages, and returns whether any others must still wait
-    /// for a backlog.
+    /// Records a target's newly finished outages. Returns whether any could not be recorded yet
+    /// because an agent is still delivering its backlog.
     pub(super) fn record_finished_outages(
         &mut self,
         target: TargetNo,
@@ -285,7 +287,8 @@ impl Board {
     /// Records a finished outage, and emits an event for it if it was never announced.
     fn record_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
         let Span { from, until } = outage;
-        // The notification is due when the outage ends, so the mute state at that moment decides.
+        // The notification is due when the outage ends, so what matters is whether the target was
+        // muted at that moment.
         let last_moment = until.before(Duration::from_millis(1));
         let is_muted = muted.cause(self.name_and_group(target), last_moment).is_some();
 
@@ -323,8 +326,8 @@ impl Board {
         }
     }
 
-    /// Returns whether one of the target's agents is delivering a backlog, or connected so recently
-    /// that more backlogs may follow.
+    /// Returns whether one of the target's agents is delivering a backlog, or has connected so
+    /// recently that other agents may still deliver theirs.
     fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
         let mut agents = self.plan.rows_of(target).map(|row| &self.agents[self.plan.agents[row]]);
         agents.any(|agent| match &agent.link {

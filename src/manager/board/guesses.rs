@@ -13,8 +13,8 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// The minimum number of targets that must fail for two agents at once to show that the targets are
-/// at fault, not an agent's line.
+/// The minimum number of targets that must fail for two agents at once to show that the fault lies
+/// with the targets rather than with an agent's internet connection.
 const SHARED_MIN: usize = 2;
 /// How often to recheck an agent's guess that its internet connection is down, until the guess is
 /// overruled.
@@ -29,17 +29,17 @@ const WITNESS_WITHIN: Duration = Duration::from_secs(10);
 /// An agent's unconfirmed guess that its internet connection (its line) is down.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess {
-    /// When the line appeared to go down.
+    /// When the agent's internet connection appeared to go down.
     since: Wall,
-    /// When the manager learned of the guess.
+    /// When the manager learned that the agent suspects an outage of its internet connection.
     reported_at: Wall,
     review_at: Wall,
     is_overruled: bool,
 }
 
 impl LiveAgent {
-    /// Returns when the line went down according to the agent's guess, or `None` if there is no
-    /// such guess.
+    /// Returns when the agent believes that its internet connection went down, or `None` if it has
+    /// made no such guess.
     fn guessed_since(&self, now: Wall) -> Option<Wall> {
         let fault = self.connected_link()?.path?.line?;
         (fault.evidence == PathEvidence::Guess).then(|| self.clock(now)(fault.since))
@@ -86,8 +86,8 @@ impl Board {
         overruled
     }
 
-    /// Returns an agent's current guess that its internet connection is down, or the guess that it
-    /// would make again if it were no longer overruled.
+    /// Returns an agent's guess that its internet connection is down. If the manager has overruled
+    /// the guess, returns the one that the agent would otherwise make.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {
@@ -98,8 +98,8 @@ impl Board {
         Some(Guess { since, ..agent.guess.unwrap_or(new) })
     }
 
-    /// Returns whether the announcement that an agent has lost its network should wait, because it
-    /// is a guess that may be overruled shortly.
+    /// Returns whether to delay announcing that an agent has lost its network, because this is only
+    /// the agent's guess, and another agent's results may soon disprove it.
     pub(super) fn awaits_witness(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         if agent.guessed_since(now).is_none() || agent.has_condition(Condition::UplinkDown) {
@@ -119,9 +119,11 @@ impl Board {
         })
     }
 
-    /// Returns whether an agent at another location also sees failures for most of the shared
-    /// targets that have failed for this agent. Only results that arrived after `since` are
-    /// considered, because they prove that the other agent stayed connected.
+    /// Returns whether an agent at another location confirms this agent's failures: of the failed
+    /// targets that both agents probe, most must be failing for the other agent too.
+    ///
+    /// Only results that arrived after `since` count, because they prove that the other agent
+    /// stayed connected.
     fn has_witness(&self, index: AgentNo, since: Wall) -> bool {
         let mut lost = vec![0; self.agents.len()];
         let mut reached = vec![0; self.agents.len()];

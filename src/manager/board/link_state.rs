@@ -10,10 +10,10 @@ use crate::base::units::pluralize;
 use crate::model::config::Limitations;
 use crate::model::{Epoch, Id, Name, PathState, Wall};
 
-/// The clock skew, in milliseconds, above which it is displayed and the agent's timestamps are
-/// corrected.
+/// Maximum tolerated clock skew, in milliseconds. A larger skew is displayed, and the agent's
+/// timestamps are corrected for it.
 pub const MAX_CLOCK_SKEW_MS: i64 = 2_000;
-/// How long an agent may take to connect for the first time before it is announced as away.
+/// How long an agent may take to connect for the first time before it is reported as disconnected.
 pub(crate) const AWAY_AFTER: Duration = Duration::from_secs(60);
 
 /// The state of the connection to an agent, and the status that the agent last reported.
@@ -32,7 +32,7 @@ pub struct LinkState {
     pub clock_offset_ms: Option<i64>,
     /// The number of records that the manager has yet to fetch from the agent.
     pub to_fetch: u64,
-    /// The epoch and sequence number of the agent's newest record when it connected.
+    /// The epoch and sequence number of the newest record that the agent had when it connected.
     pub(crate) backlog_end: Option<(Epoch, u64)>,
     /// The number of records in the agent's spool, whether fetched or not.
     pub held: u64,
@@ -52,7 +52,8 @@ pub struct LinkState {
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.
     pub path: Option<PathState>,
-    /// If the manager can't store the agent's results, a description of why and since when.
+    /// A description of why, and since when, the manager can't store the agent's results. `None` if
+    /// it can.
     pub unstored: Option<String>,
     /// The number of targets whose host names can't be resolved, including those in `stale`.
     pub unresolved: u64,

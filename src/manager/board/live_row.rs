@@ -66,8 +66,8 @@ pub(super) struct LiveRow {
     pub target: Target,
     /// The timeline built from the agent's records.
     pub timeline: RowTimeline,
-    /// A provisional timeline that includes the agent's latest results, while its records lag
-    /// behind.
+    /// A provisional timeline that also includes the agent's latest results. It exists only while
+    /// the agent is still delivering older records.
     present: Option<Box<RowTimeline>>,
     /// The most recent result.
     pub last: Option<RowResult>,
@@ -75,7 +75,7 @@ pub(super) struct LiveRow {
     pub certificate: Option<Certificate>,
     /// The scope of the address that the target's host name last resolved to.
     resolved_scope: Option<AddressScope>,
-    /// A warning that the agent attached to its successful results. It is untrusted text.
+    /// A warning that the agent attached to its successful results. The text is untrusted.
     pub note: Option<Box<str>>,
     /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,
@@ -86,13 +86,13 @@ pub(super) struct LiveRow {
     /// Whether the agent has reported on the target since `created_at`.
     pub reported: bool,
     pub is_stale: bool,
-    /// When probing began with the current settings, as far as this process knows.
+    /// When probing began with the current settings, as far as the running manager knows.
     pub started_at: Wall,
     /// The start of the latest probe that showed whether the target is up or down.
     pub usable_at: Wall,
     /// Whether the agent skipped the latest probe because its host was out of resources.
     pub is_skipped: bool,
-    /// Whether this entry is queued for the next evaluation round.
+    /// Whether this agent-target pair is queued for the next evaluation round.
     pub is_dirty: bool,
     /// When to check next whether the last result has become stale, or zero if no check is
     /// scheduled.
@@ -120,7 +120,7 @@ impl LiveRow {
         LiveRow { target: watched.target, certificate, ..self }
     }
 
-    /// Returns the target and agent names, which are the sort key for rows.
+    /// Returns the names of the target and the agent, by which agent-target pairs are sorted.
     pub fn names(&self) -> (&Name, &Name) {
         (&self.target.name, &self.agent)
     }
@@ -173,7 +173,8 @@ impl LiveRow {
         }
     }
 
-    /// Stores a result's certificate and, unless a newer result is known, its latency and error.
+    /// Stores a result's certificate. Also stores its latency and error, unless a newer result is
+    /// already known.
     pub fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
             self.resolved_scope = Some(AddressScope::classify(addr.ip(), |_| false));
@@ -221,14 +222,14 @@ impl LiveRow {
             Some(last) if (began..finding.at).contains(&last.at) => {
                 (count_intervals(finding.at.since(last.at), interval), finding.at)
             }
-            // The result at `began` is new as well.
+            // Add one for the result at `began`, which hasn't been counted yet either.
             _ => (count_intervals(finding.at.since(began), interval).saturating_add(1), began),
         };
         let streak = Streak {
             answered_us: ok.then_some(finding.us),
             packets: None,
-            // A run of successes is applied as one result, because only the latest latency is
-            // known.
+            // Count consecutive successes as one result, because only the latency of the last one
+            // is known.
             count: if ok { 1 } else { new_results.max(1) },
             since: manager_time(since),
         };
@@ -249,14 +250,15 @@ impl LiveRow {
     fn set_last(&mut self, result: RowResult) {
         let was_waiting = self.is_waiting();
         self.last = Some(result);
-        // The state is unknown both with and without a wait for the first heartbeat, so the
-        // timeline may not reflect that the wait began or ended.
+        // A heartbeat's state is unknown whether or not it is waiting for the job's first check-in,
+        // so the timeline may not change when that wait begins or ends.
         if self.is_waiting() != was_waiting {
             self.mark_changed();
         }
     }
 
-    /// Returns whether the latest result is that of a heartbeat that is waiting for its first call.
+    /// Returns whether the target is a heartbeat that, according to the latest result, is waiting
+    /// for its job's first check-in.
     pub fn is_waiting(&self) -> bool {
         let Some(RowResult { why: Some(why), text, .. }) = &self.last else {
             return false;
@@ -264,8 +266,8 @@ impl LiveRow {
         heartbeat::is_waiting(*why, text)
     }
 
-    /// Drops the provisional timeline once the agent's records have caught up, or adopts it if the
-    /// records contained no result.
+    /// Drops the provisional timeline once the agent has delivered its backlog. If the backlog had
+    /// no result for this target, the provisional timeline becomes the real one instead.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
             if self.timeline.last.is_none() {
@@ -330,8 +332,8 @@ impl LiveRow {
         self.last_seen.map_or(self.created_at, |seen| seen.after(after))
     }
 
-    /// Sets a timer for when the last result becomes stale, and returns that time, which the caller
-    /// must schedule.
+    /// Sets a timer for the time at which the last result becomes stale. Returns that time, and the
+    /// caller must schedule the timer.
     ///
     /// Returns `None` if the result is already stale or a pending timer will fire in time.
     pub fn arm_stale_timer(&mut self, now: Wall) -> Option<Wall> {
@@ -381,7 +383,7 @@ fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-/// Returns the most recent result among `rows`.
+/// Returns the most recent result of any of the agent-target pairs in `rows`.
 pub(super) fn latest_result<'r>(rows: &[&'r LiveRow]) -> Option<&'r RowResult> {
     rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
 }

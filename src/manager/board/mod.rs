@@ -84,19 +84,19 @@ struct LiveAgent {
     name: Name,
     /// The groups that the agent belongs to.
     groups: Vec<Name>,
-    /// The reason why one of the agent's groups is muted, if any is.
+    /// The reason why one of the agent's groups is muted, or `None` if none of them is.
     muted: Option<Cause>,
     link: Option<LinkState>,
     /// The condition that was last announced for the agent.
     announced: Option<TimedCondition>,
-    /// Finds the target of each of the agent's records.
+    /// Determines which target each of the agent's records belongs to.
     matcher: Matcher,
     /// Distributes the agent's records among its targets.
     records: RecordRouter,
     /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
-    /// The last record of the backlog that was outstanding when the agent sent its latest results.
-    /// Cleared once that record has arrived.
+    /// The last record of the backlog that the agent still had to deliver when it sent its latest
+    /// results. Cleared once that record has arrived.
     awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down. Cleared as soon as one of the targets that test the
     /// uplink is up again.
@@ -120,7 +120,7 @@ pub struct Board {
     /// One entry for each target and each agent that probes it, sorted by target name and then by
     /// agent name.
     rows: Vec<LiveRow>,
-    /// The announcement state of each target, sorted by name as in `plan`.
+    /// What has been announced about each target. The targets are sorted by name, as in `plan`.
     targets: Vec<AnnouncedTarget>,
     /// The targets that no agent probes, sorted by name.
     unassigned: Vec<UnassignedTarget>,
@@ -138,8 +138,8 @@ pub struct Board {
     /// Finished outages of removed targets, kept so that they are not announced again if the target
     /// is added back.
     removed_outages: Vec<(Name, FinishedOutage)>,
-    /// Whether histories are still being replayed. Evaluation is paused meanwhile, so that nothing
-    /// is decided from partial data.
+    /// Whether stored results are still being replayed. Evaluation is paused meanwhile, so that
+    /// nothing is decided from partial data.
     pub is_loading_history: bool,
     /// The condition of each alert receiver and export, if known, and the reason if it is failing.
     pub receivers: BTreeMap<Subject, (Option<TimedCondition>, String)>,
@@ -156,11 +156,11 @@ pub struct Board {
     /// When the last usable result arrived, and the shortest probe interval among the preceding
     /// results.
     last_usable_result: (Wall, Duration),
-    /// Whether records are replayed from histories instead of arriving live.
+    /// Whether the records come from a replay of stored history instead of from live agents.
     pub(crate) is_rehearsal: bool,
-    /// The time before which the timelines are missing results.
+    /// The time before which the timelines are incomplete.
     replayed_from: Wall,
-    /// Whether the periods that don't count as downtime have changed since
+    /// Whether the periods that are subtracted from downtime have changed since the result of
     /// [`Board::saved_announcements`] was last saved.
     pub(crate) has_unsaved_gaps: bool,
 }
@@ -208,8 +208,8 @@ impl Board {
         }
     }
 
-    /// Resets the position in `epoch` to `seq`, so that an agent's latest results are accepted
-    /// again after it was restored from a snapshot.
+    /// Resets the last received sequence number of `epoch` to `seq`, so that the latest results of
+    /// an agent that was restored from a snapshot are accepted again.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
         let Some(agent) = self.agent_mut(name) else { return };
         if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
@@ -249,7 +249,7 @@ impl Board {
         }
     }
 
-    /// Applies a record without treating it as live, as when reading a history.
+    /// Applies a record that is not live, such as one read from the stored history.
     ///
     /// For a probe result, returns the index of its agent-target pair, unless the result is part of
     /// a backlog and newer results are already known.
@@ -324,13 +324,13 @@ impl Board {
         }
     }
 
-    /// Declares that the records that follow for `agent` start no earlier than `since`.
+    /// Notes that the records about to be replayed for `agent` start no earlier than `since`.
     pub fn set_replay_start(&mut self, agent: &Name, since: Wall) {
         self.replayed_from = self.replayed_from.max(since);
         self.update_rows_of(agent, |row| row.timeline.set_start(since));
     }
 
-    /// Applies `change` to the agent's state for each of its targets, and queues those for
+    /// Applies `change` to the agent's state for each of its targets, and queues those targets for
     /// re-evaluation.
     fn update_rows_of(&mut self, agent: &Name, change: impl Fn(&mut LiveRow)) {
         let rows = (0..).map(RowNo).zip(&mut self.rows).filter(|(_, row)| row.agent == *agent);
@@ -340,7 +340,8 @@ impl Board {
         }
     }
 
-    /// Restores an agent's view of one target, which was saved at `saved_at`, before a restart.
+    /// Restores the state of one target as `agent` saw it at `saved_at`, before the manager
+    /// restarted.
     pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
         if let Some(row) = self.row_of(agent, &self.catalogue.current_name(&state.target, saved_at))
         {
@@ -385,7 +386,9 @@ impl Board {
             times.extend(&mut target.held_since);
             times.extend(&mut target.lost_at);
             times.extend([&mut target.visible_at, &mut target.unmuted_at]);
-            // Finished outages must move with the timelines, or they would be announced again.
+            // Correct the times of past outages for the clock step too. Otherwise they would no
+            // longer match the corrected timelines, and would be mistaken for new outages and
+            // announced a second time.
             for outage in &mut target.finished_outages {
                 times.extend([&mut outage.from, &mut outage.until]);
             }

@@ -29,8 +29,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the targets that are up at an address that would refer to a different device for a
-    /// new agent with this `origin`. Each target is listed with the agents that reach it.
+    /// Returns the targets that are up, but whose address would refer to a different device for a
+    /// new agent that connects from `origin`. Each target is listed with the agents that reach it.
     pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
         let mut found = Vec::new();
         if !origin.is_outside() {
@@ -54,8 +54,8 @@ impl Board {
         found
     }
 
-    /// Returns the targets whose private address is probed from several networks, each with the
-    /// agents that probe it there.
+    /// Returns the targets that have a private address and are probed from several networks, each
+    /// with the agents that probe it.
     pub(crate) fn ambiguous_targets(&self) -> Vec<ProbedFrom> {
         let mut found = Vec::new();
         for target in TargetNo::all(&self.targets) {
@@ -71,7 +71,8 @@ impl Board {
         found
     }
 
-    /// Returns whether the target was responding when this agent last knew its state.
+    /// Returns whether the target in `row` was responding when the agent in `row` last knew its
+    /// state.
     fn last_reached(&self, row: RowNo) -> bool {
         let latest = self.verdicts.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))

@@ -16,15 +16,16 @@ pub(crate) struct Origin {
 /// A network within which private addresses are unambiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Network {
-    /// The manager's network, which includes the private networks that it reaches without NAT.
+    /// The manager's own network, including the private networks that the manager reaches without
+    /// NAT.
     Home,
     /// The network behind this IPv4 address or IPv6 prefix.
     Behind(IpAddr),
 }
 
 impl Origin {
-    /// Creates the origin of a connection between `agent` and `manager`. `reported` is the address
-    /// that the agent sees at its own end. Older agents don't report it.
+    /// Describes a connection between the addresses `agent` and `manager`. `reported` is the
+    /// address that the agent sees at its own end, which older agents don't report.
     pub fn new(agent: IpAddr, manager: IpAddr, reported: Option<IpAddr>) -> Origin {
         let agent = agent.to_canonical();
         let is_translated = reported.is_some_and(|reported| reported.to_canonical() != agent);

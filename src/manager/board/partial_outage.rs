@@ -85,8 +85,8 @@ impl Board {
         )
     }
 
-    /// Returns the rows of the agents that see a different certificate than the first agent to
-    /// which the target responds.
+    /// Returns the agent-target pairs whose certificate differs from the one seen by the first
+    /// agent that reaches the target.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
@@ -106,8 +106,8 @@ fn may_still_be_down(row: &Timeline) -> bool {
     }
 }
 
-/// Returns the expiry time and issuer, which identify the certificate that one agent sees. Older
-/// agents report no other identifying fields.
+/// Returns the expiry time and issuer of the certificate that one agent sees. Certificates are
+/// compared by these fields, because older agents report no others that identify one.
 fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
     row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }

@@ -51,7 +51,7 @@ impl Board {
         self.update_unassigned(fleet, now);
     }
 
-    /// Removes from the event log the names whose history the user has chosen to forget.
+    /// Redacts from the event log the names of entries that were removed with `remove --with-data`.
     fn redact_forgotten(&mut self) {
         for event in &mut self.events {
             let text = self.catalogue.redact(&event.text, event.at);
@@ -61,8 +61,8 @@ impl Board {
         }
     }
 
-    /// Builds the fleet's agents, and one row for each target that an agent probes. Reuses the
-    /// `known` rows, which are keyed by agent and target name.
+    /// Builds the state of each agent in the fleet, and of each agent-target pair. Existing pairs
+    /// are taken from `known`, which is keyed by agent and target name.
     fn rebuild_rows(
         &mut self,
         fleet: &Fleet,
@@ -88,8 +88,8 @@ impl Board {
         }
     }
 
-    /// Sorts and indexes the agent-target pairs, rebuilds the targets from the `known` ones, and
-    /// schedules a full evaluation.
+    /// Sorts and indexes the agent-target pairs, rebuilds the list of targets, and schedules a full
+    /// evaluation. Targets in `known` keep their state.
     fn rebuild_targets(&mut self, fleet: &Fleet, mut known: HashMap<Name, AnnouncedTarget>) {
         self.rows.shrink_to_fit();
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));

@@ -40,7 +40,7 @@ impl Board {
     }
 }
 
-/// Returns `link` without anything that refers to targets other than the `selected` ones.
+/// Returns a copy of `link` that refers to no targets other than the `selected` ones.
 fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) -> LinkState {
     let mut restricted = link.clone();
     if let Some(reason) = &mut restricted.rejected {
@@ -48,15 +48,15 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent reports only the number of unlisted unresolved targets, so any target with a host
-    // name may be one of them.
+    // The agent may report more unresolved targets than it lists by name. Any target with a host
+    // name could be one of the unlisted ones.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(named.count() as u64);
 
-    // Limitations contain only target names, which the receiver redacts itself, so they are kept if
-    // any selected target has one.
+    // Keep the agent's limitations if they affect any selected target. They contain only target
+    // names, and the receiver redacts those itself.
     restricted.limitations.take_if(|limitations| {
         selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
     });

@@ -33,11 +33,11 @@ pub struct BlindSpot<'a> {
     pub(crate) reason: &'a str,
     /// When the target became stale or unknown.
     pub(crate) since: Wall,
-    /// When this may be reported: the time at which the grace period has expired for all of the
-    /// target's agents.
+    /// The earliest time at which the problem may be reported, which is when the grace period has
+    /// expired for all of the target's agents.
     pub(crate) due: Wall,
-    /// When the target last yielded a usable result, was added or was unmuted. Earlier
-    /// notifications can't have been about the current failure to check it.
+    /// The latest time at which the target had a usable result, was added or was unmuted.
+    /// Notifications before this time can't have been about the current problem.
     pub(crate) fine_at: Wall,
     /// Whether a problem of the agent itself, such as a disconnection or an uplink outage, explains
     /// why it can't check the target.
@@ -57,8 +57,8 @@ pub enum Visibility {
 }
 
 impl Board {
-    /// Returns why each unmuted stale or unknown target can't be checked, even if it is too early
-    /// to report that.
+    /// Returns the reason why each stale or unknown target can't be checked, even if it is too
+    /// early to report it. Muted targets are omitted.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
@@ -73,8 +73,8 @@ impl Board {
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
                 due = due.max(diagnosis.due);
-                // A history doesn't show whether results are missing because of a fault or because
-                // the manager was stopped.
+                // The stored history doesn't show whether results are missing because of a fault or
+                // because the manager was stopped.
                 if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
@@ -83,7 +83,8 @@ impl Board {
                 spot.due = due;
             }
         }
-        // A history doesn't show when a target had no agent.
+        // Skip this in a replay, because the stored history doesn't show when a target had no
+        // agent.
         if !self.is_rehearsal {
             spots.extend(self.unassigned_blind_spots());
         }
@@ -145,15 +146,15 @@ impl Board {
         }
     }
 
-    /// Returns whether a target is a heartbeat that has not been called yet and has not missed a
-    /// deadline.
+    /// Returns whether a target is a heartbeat whose job has not checked in yet and has not missed
+    /// a deadline.
     pub(super) fn is_waiting(&self, target: TargetNo) -> bool {
         self.verdicts.target(target).state() == State::Unknown
             && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
     }
 
     /// Records when a target becomes, or stops being, stale or unknown. A heartbeat that is waiting
-    /// for its first call counts as neither.
+    /// for its job's first check-in counts as neither.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let state = self.verdicts.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
@@ -185,7 +186,7 @@ impl Board {
         }
     }
 
-    /// Records that an agent has delivered the outcome of a probe, if the record is one.
+    /// If the record is the outcome of a probe, notes that the agent has delivered one.
     pub(super) fn record_delivery(&mut self, name: &Name, body: &Body, now: Wall) {
         let skipped = match body {
             Body::Result(_) => None,
@@ -206,8 +207,8 @@ impl Board {
 
     /// Announces an agent's condition.
     ///
-    /// An agent that was away counts as away until its results arrive again, because a link can be
-    /// good enough to connect but too poor to deliver data.
+    /// An agent that was disconnected keeps the condition "away" until its results arrive again,
+    /// because a link can be good enough to connect but too poor to deliver data.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
         let is_undecided = self.awaits_results(index, now)
             || self.awaits_cause(index, now)
@@ -225,7 +226,7 @@ impl Board {
         }
     }
 
-    /// Logs the end of a session during which the agent still counted as away.
+    /// Logs that an agent has disconnected again before its previous reconnection was announced.
     ///
     /// The agent's condition doesn't change, so there is no event or alert, but the reason for the
     /// disconnect is often the only clue to what is wrong with the link.
@@ -237,11 +238,12 @@ impl Board {
         }
     }
 
-    /// Returns whether an agent has reconnected but has delivered nothing yet, although some of its
-    /// results are stale.
+    /// Returns whether an agent has reconnected but has delivered no results since, although some
+    /// of its targets are stale.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
-        // A rejected configuration is the better explanation for missing results.
+        // If the agent has rejected its configuration, report that instead, because it explains the
+        // missing results better.
         let is_ready =
             agent.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
         let is_back = agent.has_condition(Condition::Away) && is_ready;
@@ -259,8 +261,8 @@ impl Board {
         spots.map(|spot| spot.target.as_str()).collect()
     }
 
-    /// Describes, for each agent, how many targets it can't check and why. Causes that the agent's
-    /// own condition explains are omitted.
+    /// Describes, for each agent, how many targets it can't check and why. Causes that are already
+    /// reported as a problem of the agent itself are omitted.
     pub(super) fn blindness_notes(&self, now: Wall) -> BTreeMap<&Name, Vec<String>> {
         let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
         for spot in self.blind_spots() {
@@ -295,7 +297,7 @@ impl Board {
 
 /// Describes an agent that has reconnected but delivers no results.
 pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
-/// Maximum number of causes that are shown for one agent.
+/// Maximum number of reasons shown for why one agent can't check its targets.
 const NOTES_MAX: usize = 3;
 
 impl LiveAgent {
@@ -319,7 +321,7 @@ impl LiveAgent {
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
-            // An older agent is not given the targets that it can't probe.
+            // An older agent isn't sent the targets that its version can't probe.
             Condition::Trouble => {
                 cause == Blindness::NoResults && link.caveat_for(target).is_some()
             }
@@ -337,8 +339,8 @@ impl LiveRow {
         self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
     }
 
-    /// Returns whether the latest probe got no response, whether the agent attributed that to the
-    /// target or to its own network.
+    /// Returns whether the latest probe got no response, regardless of whether the agent blamed the
+    /// target or its own network.
     pub(super) fn is_unresponsive(&self) -> bool {
         self.last.as_ref().is_some_and(|last| match last.why {
             Some(FailureKind::Timeout | FailureKind::Unreachable) => true,

@@ -21,8 +21,8 @@ use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::{Epoch, Name, PathEvidence, Wall};
 
-/// How long the announcement of a reconnection is delayed to wait for the backlog that explains the
-/// disconnection.
+/// Maximum delay before a reconnection is announced, while waiting for the agent's backlog to
+/// reveal why it was disconnected.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
 /// Maximum number of agent runs, network faults and disconnections that are kept per site.
 const RECENT_MAX: usize = 16;
@@ -35,7 +35,8 @@ pub(super) struct LiveSite {
     absences: Vec<Absence>,
     /// The time of the last contact before a disconnection whose cause has not been assessed yet.
     pub lost_at: Option<Wall>,
-    /// The latest unexplained disconnection, until the agent's link has saved it.
+    /// The latest disconnection that counts as a site outage with an unknown cause. Cleared once it
+    /// has been handed over to be saved.
     unsaved: Option<Span>,
 }
 
@@ -86,14 +87,14 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Takes an agent's latest disconnection if it was classified as a site outage with an unknown
-    /// cause. Each disconnection is returned only once.
+    /// Returns an agent's latest disconnection if it was classified as a site outage with an
+    /// unknown cause. Each disconnection is returned only once.
     pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
         self.agent_mut(agent)?.site.unsaved.take()
     }
 
-    /// Returns whether an agent's return should not be announced yet, because the cause of its
-    /// absence will be known shortly.
+    /// Returns whether to delay announcing that an agent has reconnected, because the cause of the
+    /// disconnection will be known shortly.
     pub(super) fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         let Some(link) = agent.connected_link() else { return false };
@@ -160,7 +161,8 @@ impl Board {
     /// Returns whether an agent stopped probing during `span`, as it does while its host sleeps.
     fn has_paused(&self, index: AgentNo, span: Span) -> bool {
         let rows = RowNo::all(&self.rows).filter(|row| self.plan.agents[*row] == index);
-        // A target with a long interval may not have missed a probe.
+        // Check the target with the shortest interval, because the others may not have missed a
+        // probe during the pause.
         let Some(row) = rows.min_by_key(|row| self.rows[*row].target.interval) else {
             return false;
         };
@@ -236,8 +238,8 @@ impl Board {
         SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 
-    /// Describes why an agent was away or offline before `change`. Returns `None` if its site had no
-    /// outage then.
+    /// Describes why an agent was disconnected or had no network before `change`. Returns `None` if
+    /// its site had no outage then.
     pub(super) fn describe_site_outage(
         &self,
         index: AgentNo,

@@ -62,8 +62,8 @@ pub struct RowStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OverallStatus {
     pub state: State,
-    /// When the state began. If the target's timeline doesn't show this, it is the latest time at
-    /// which one of its agents saw it enter the state.
+    /// When the state began. If the target's overall timeline doesn't show this, the latest time at
+    /// which one of its agents saw the state begin is used instead.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
@@ -89,10 +89,11 @@ pub struct AgentStatus {
     pub is_lost: bool,
     /// The share of the agent's recent connections that needed a retransmission.
     pub(crate) loss: Ratio,
-    /// Descriptions of what the agent can't check and why. They may contain untrusted text.
+    /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
+    /// untrusted text.
     pub blindness: Vec<String>,
     /// Whether the agent can only guess the state of its own network, because it has no reliable
-    /// hosts (anchors or reference points) to test it against.
+    /// hosts against which to test it.
     pub is_guessing: bool,
 }
 
@@ -103,13 +104,13 @@ pub struct Snapshot {
     pub now: Wall,
     /// The time zone in which to display times. The board sets it to the fleet's.
     pub zone: Zone,
-    /// Each agent's view of each target, grouped by target. Targets are ordered by state (down,
-    /// unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
+    /// The status of each target as seen by each agent, grouped by target. Targets are ordered by
+    /// state (down, unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
     /// The agents, in fleet file order.
     pub agents: Vec<AgentStatus>,
-    /// Invited agents that have not joined yet, and whether each invitation is still valid. The
-    /// board leaves this empty for the caller to fill in.
+    /// The invited agents that have not joined yet, each with whether its invitation is still
+    /// valid. The caller fills this in after taking the snapshot.
     pub invited: Vec<(Name, bool)>,
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
@@ -128,17 +129,18 @@ pub struct TargetStatus<'a> {
     pub name: &'a Name,
     pub address: &'a TargetAddress,
     pub overall: OverallStatus,
-    /// The duration of the latest probe among the agents that agree with the target's overall
-    /// state.
+    /// The duration of the latest probe in microseconds. Only agents that agree with the target's
+    /// overall state are considered.
     pub last_us: Option<u64>,
-    /// The kind of failure of the probe in `last_us`, or `None` if the target is responding.
+    /// The kind of failure of the probe that `last_us` refers to, or `None` if the target is
+    /// responding.
     pub why: Option<FailureKind>,
     pub text: &'a str,
     /// The target's certificate, or the worst one if its agents see several.
     pub certificate: Option<&'a Certificate>,
     /// Statistics over the recent results of all agents.
     pub latest: RecentStats,
-    /// The highest packet loss among the sites. An average would hide a single bad connection.
+    /// The highest packet loss at any of the sites. An average would hide a single bad connection.
     pub loss: Ratio,
     pub rows: Vec<&'a RowStatus>,
 }
@@ -152,8 +154,8 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl OverallStatus {
-    /// Returns whether the target needs attention: it is unmuted and not steadily up for all
-    /// agents.
+    /// Returns whether the target needs attention, which it does unless it is muted or is steadily
+    /// up for all agents.
     pub fn needs_attention(&self) -> bool {
         self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_partly_down)
     }
@@ -181,7 +183,8 @@ impl<'a> TargetStatus<'a> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
-        // An isolated failure doesn't explain the state of a target that is responding.
+        // Don't show a failure for a target that counts as responding, because the failure was an
+        // isolated one.
         let cause = if matches!(overall.state, State::Up | State::Slow) { None } else { last };
         Some(TargetStatus {
             name: target,
@@ -284,8 +287,8 @@ impl Board {
         target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
     }
 
-    /// Returns the name and note of each agent whose latest probe of `target` succeeded with a
-    /// warning. The notes must be escaped for display.
+    /// Returns the name of each agent whose latest probe of `target` succeeded with a warning,
+    /// along with that warning. The warnings must be escaped for display.
     pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
         let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
         let mut notes = Vec::new();
@@ -297,8 +300,8 @@ impl Board {
         notes
     }
 
-    /// Returns each agent's view of a target, with `overall` attached. The result is empty for an
-    /// unknown name.
+    /// Returns a target's status as seen by each agent, with the `overall` status attached. The
+    /// result is empty for an unknown name.
     pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
         let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
         rows.into_iter().flatten().map(|row| self.row_status(row, overall, now)).collect()

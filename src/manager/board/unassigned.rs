@@ -59,7 +59,8 @@ impl Board {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns whether a target that no agent probes is unchecked, muted or no longer in the fleet.
+    /// Returns the status of a target that no agent probes: it either can't be checked, is muted,
+    /// or is no longer in the fleet.
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,

@@ -31,7 +31,8 @@ use crate::sys::threads::lock;
 /// segments can be deleted.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum number of isolated failures per target and half hour whose end time a summary preserves.
+/// Maximum number of isolated failures, per target and half hour, whose end time is preserved when
+/// results are compacted into summaries.
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are removed to make space for new ones.
 /// Until then, the agents can be expected to hold the new records.
@@ -70,7 +71,8 @@ impl Shared {
         (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
-    /// Saves the last sequence number of each run. This is slow, so agents are saved one at a time.
+    /// Saves the last sequence number of each run of each agent. This is slow, so it is done for
+    /// one agent at a time.
     pub fn save_runs(&self) {
         if let Err(error) = self.each_history(History::save_runs) {
             self.report_failure(format!("history: {error}"));
@@ -102,7 +104,8 @@ impl Shared {
     pub fn handle_storage_error(&self, agent: &Name, error: &Error) {
         let is_disk_full = error.is_disk_full();
         self.report_failure(if is_disk_full {
-            // Omit the file and the agent, so that a full disk is logged only once.
+            // Leave the file and agent names out of the message, so that a full disk is logged only
+            // once.
             format!(
                 "no space left in {}: agents keep their records until space is freed",
                 self.data().display()
@@ -139,7 +142,8 @@ impl Shared {
         }
 
         if usage.histories.len() > 1 {
-            // The agent's machine was replaced. Shrink the history of the earliest machine first.
+            // If the agent's machine was replaced, the agent has several histories. Shrink that of
+            // the earliest machine first.
             let all = replay::histories(self.data())?;
             usage.histories.sort_by_key(|id| all.iter().position(|(_, known, _)| known == id));
         }
@@ -171,8 +175,8 @@ impl Shared {
         for cursors in exported(self.data())? {
             let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
             if sequence_range.contains(&cursor) {
-                // This export will resume inside the segment, so no summary may combine records
-                // from both sides of its position.
+                // An export will resume reading inside this segment, so no summary may combine
+                // records from before and after the export's position.
                 boundaries.push(InFlight { acknowledged: cursor, sent: segment.last });
             }
         }
@@ -202,7 +206,7 @@ impl Shared {
     /// be opened is logged and skipped.
     fn each_history(&self, mut visit: impl FnMut(&mut History) -> Result<()>) -> Result<()> {
         let ids = run_log::agents(self.data())?;
-        // Keep the slot of a deleted history while a link still uses it.
+        // Keep the entry for a deleted history while an agent's connection still uses it.
         lock(&self.histories).retain(|id, slot| ids.contains(id) || Arc::strong_count(slot) > 1);
         let mut outcome = Ok(());
         for id in ids {

@@ -104,12 +104,13 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 
 /// Returns the fleet file that was last used with the data directory.
 ///
-/// The path is stored in the data directory, so that directory's owner controls it. When root reads
-/// another user's directory, the path is therefore checked with [`is_safe_for_root`].
+/// The path is stored in the data directory, so that directory's owner can choose it. When root
+/// reads another user's directory, the path is therefore checked with [`is_safe_for_root`].
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
     let file = fleet_file::last_path_file(&data);
-    // Opening a named pipe would block. For another user's directory, `READ` makes this check.
+    // Reject anything but a regular file, because opening a named pipe would block. In another
+    // user's directory, `READ` performs this check instead.
     if Owner::controlling(&data).is_none() && !file.is_file() {
         return None;
     }

@@ -22,10 +22,10 @@ pub const LOAD: &str = "load";
 pub const FRAME: &str = "frame";
 /// Request for the fleet file's path and the numbers of agents and targets by state.
 pub const SUMMARY: &str = "summary";
-/// Request to check whether an agent that no manager uses is listening at an address. The response
-/// is the menu command that adds the agent, or empty if there is no such agent.
+/// Request to check whether an agent is listening at an address and is not used by any manager. The
+/// response is the menu command that adds the agent, or empty if there is no such agent.
 pub const FREE_AGENT: &str = "free agent";
-/// Request to find out which of the given patterns match a removed target, or a group that has
+/// Request to find out which of the given patterns match either a removed target or a group with
 /// recorded history.
 pub(crate) const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
@@ -41,8 +41,8 @@ pub const REVOKE: &str = "revoke";
 /// Sends a request to the manager that uses the directory `data`, and returns its response, or
 /// `None` if no manager is running.
 ///
-/// The socket may belong to another user, so the response is sanitised for the terminal. Only a
-/// frame of the live view may contain escape sequences, and only those that draw.
+/// The socket may belong to another user, so the response is sanitised for the terminal. Escape
+/// sequences are allowed only in a frame of the live view, and only those needed for drawing.
 pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     let request = words.iter().map(|word| word.to_string()).collect::<Vec<String>>().json();
     // Testing a slow receiver or loading a large fleet can exceed the normal timeout.
@@ -88,8 +88,8 @@ pub fn start_command(path: &Path) -> String {
     }
 }
 
-/// Returns a hint that shows how to run the current command, with `extra_args` appended, against
-/// the manager service. The hint is empty if no service is installed.
+/// Returns a hint that shows how to run the current command against the installed manager service,
+/// with `extra_args` appended. The hint is empty if no service is installed.
 pub fn service_hint(extra_args: &str) -> String {
     if files::exists(SERVICE_FLEET_FILE.as_ref()) || files::is_service_dir_inaccessible("manager") {
         format!("; for the service: {}{extra_args}", files::command_line_with("sudo"))

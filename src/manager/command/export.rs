@@ -88,7 +88,8 @@ fn write_records(
 
             let mut text = String::new();
             if let Body::Summary { .. } = record.body {
-                // Unselected targets were removed from the summary, so serialize it again.
+                // Serialize the summary again, because the targets that are not selected were
+                // removed from it.
                 let mut summary = String::new();
                 record.write(&mut summary);
                 push_line(&mut text, &agent, epoch, summary.trim_end().as_bytes());

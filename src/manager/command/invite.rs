@@ -118,7 +118,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let path = fleet_path(args)?;
     let fleet = fleet_file::read(&path);
-    // The built-in agent has no key to revoke, so fail early if it can't be removed.
+    // Fail early if the built-in agent can't be removed from the fleet, because it has no key to
+    // revoke either.
     if name.as_str() == BUILT_IN {
         if let Ok(fleet) = &fleet {
             fleet.clone().remove_agent(&name).map_err(Error::new)?;
@@ -173,8 +174,8 @@ fn agent_name(args: &Args) -> Result<Name, EarlyExit> {
 
 /// Handles `invite` in the running manager, and returns the invitation as a line of text.
 ///
-/// The invitation supersedes any unused one. If the agent has joined before, the machine that uses
-/// the invitation replaces the old one.
+/// The invitation supersedes any unused one for this agent. If the agent has joined before, the
+/// machine that uses the invitation replaces the agent's old machine.
 pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Result<String> {
     let agent: Name = agent.parse()?;
     if core.options.key_rule == KeyRule::Waived {

@@ -31,7 +31,8 @@ pub fn run_as_owner(
         return command(args);
     };
     let mut words = args.relocate(&owner.rest, |path| owner.translate_path(path));
-    // The new process has another user and working directory, so resolve the default file here.
+    // Resolve the default fleet file here, because the new process runs as another user and in
+    // another working directory.
     if !args.flag("--config") && args.program.options().any(|opt| opt.name == "--config") {
         let starts_manager = args.program.command() == "serve";
         let path =

@@ -31,10 +31,10 @@ use crate::sys::terminal::lines;
 
 /// Maximum value of `--flush`. Agents have to keep their results until the manager flushes them.
 const FLUSH_MAX: Duration = Duration::from_secs(3600);
-/// Maximum time between two checks for new events. A notification triggers a check sooner.
+/// Maximum time between two checks for new events. A change of state triggers a check sooner.
 const EVENT_POLL_MAX: Duration = Duration::from_secs(10);
-/// Minimum time between two checks for new events, since every batch of results sends a
-/// notification.
+/// Minimum time between two checks for new events. Without it, every batch of results would trigger
+/// a check.
 const EVENT_POLL_MIN: Duration = Duration::from_millis(50);
 
 pub const MENU: Program = Program {

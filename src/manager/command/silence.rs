@@ -101,8 +101,8 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
         }
     }
     if *zone == Zone::default() {
-        // A user who has not configured a zone may still mean local time, so require an explicit
-        // UTC time.
+        // Require an explicit UTC time, because a user who has not configured a time zone may still
+        // mean local time.
         return parse_utc(text);
     }
     zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))

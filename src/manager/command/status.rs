@@ -183,7 +183,8 @@ pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<
     ))
 }
 
-/// If the fleet file was rejected, explains why and how to restore the last valid version.
+/// If the fleet file was rejected, returns a notice that gives the reason and explains how to
+/// restore the last valid version.
 fn load_failure_notice(core: &Core) -> Option<String> {
     let error = core.load_error()?;
     let copy = fleet_file::absolute_path(&fleet_file::copy_path(core.data()));

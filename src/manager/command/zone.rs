@@ -39,8 +39,8 @@ pub(super) fn requested_zone(args: &Args) -> Result<Option<Zone>, String> {
     })
 }
 
-/// Returns a command's time zone: the one given by `--zone`, or else that of the group that its
-/// arguments select, or else that of `fleet`.
+/// Returns the time zone for a command. In order of precedence, this is the zone given by `--zone`,
+/// the zone of the group that the arguments select, or the zone of `fleet`.
 pub(super) fn command_zone(args: &Args, fleet: &Fleet) -> Result<Zone, String> {
     if let Some(zone) = requested_zone(args)? {
         return Ok(zone);

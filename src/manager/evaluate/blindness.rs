@@ -27,8 +27,9 @@ use crate::model::Wall;
 /// single failed probe, and lets targets with the same cause share a message even if `group_wait`
 /// is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
-/// How long results may be missing. This exceeds the time that it takes to notice a dead link or a
-/// name server that doesn't answer, so that those are reported once, with their real cause.
+/// How long results may be missing before that is reported. This is longer than it takes to notice
+/// a dead link or an unresponsive name server, so that such a failure is reported only once, with
+/// its real cause.
 const RESULT_GRACE: Duration = Duration::from_secs(50);
 /// How long a new target, or a manager that has just started, waits for the first result.
 const START_GRACE: Duration = Duration::from_secs(60);
@@ -80,7 +81,7 @@ pub(crate) enum LatestProbe {
     NoNetwork,
 }
 
-/// What the manager knows about one agent's view of a target that is stale or unknown.
+/// What the manager knows about one agent's probing of a target that is stale or unknown.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Evidence {
     /// The target's state according to this agent alone.
@@ -97,7 +98,7 @@ pub(crate) struct Evidence {
     pub stale_at: Wall,
     /// When the agent last came back after an interruption, or the manager woke from sleep.
     pub resumed_at: Wall,
-    /// When the latest result of a backlog arrived, if the agent is catching up.
+    /// If the agent is delivering a backlog, the time at which the latest result from it arrived.
     pub backlog_at: Option<Wall>,
     pub interval: Duration,
     pub timeout: Duration,
@@ -140,7 +141,8 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 
 fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // The deadline for the first result. Targets that were added together are all probed by then.
+    // The deadline for the first result. Even if many targets were added together, all of them are
+    // probed by then.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

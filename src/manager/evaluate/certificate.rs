@@ -12,8 +12,8 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// The numbers of days before expiry at which reminders are sent after the first warning.
 const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
-/// Returns the most urgent certificate: a flawed one if there is any, and among equals the one that
-/// expires first.
+/// Returns the certificate that most urgently needs attention. Flawed certificates take precedence,
+/// and after that, the earliest expiry decides.
 pub fn worst<'c>(seen: impl Iterator<Item = &'c Certificate>) -> Option<&'c Certificate> {
     seen.min_by_key(|certificate| (certificate.flaw.is_none(), certificate.until))
 }

@@ -54,7 +54,7 @@ pub struct Loss {
     is_high: bool,
     /// The number of unanswered attempts since the last reply. They are not yet counted as loss.
     unanswered: u32,
-    /// The number of bits that the latest probe added to the window.
+    /// The number of connections or requests that the latest probe added to the window.
     last_count: u32,
 }
 
@@ -78,7 +78,8 @@ impl Loss {
         }
     }
 
-    /// Forgets the attempts since the last reply, because they belong to an outage.
+    /// Discards the unanswered attempts since the last reply, because they are part of an outage
+    /// rather than packet loss.
     pub(crate) fn discard_unanswered(&mut self) {
         self.unanswered = 0;
     }
@@ -122,7 +123,7 @@ impl Loss {
     }
 }
 
-/// Returns the highest of several shares, or an empty one if there are none.
+/// Returns the highest of several loss ratios, or an empty ratio if there are none.
 pub(crate) fn highest_loss(shares: impl Iterator<Item = Ratio>) -> Ratio {
     shares.max_by_key(|share| share.hundredths()).unwrap_or_default()
 }

@@ -43,7 +43,7 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
     } else if up > 0 {
         State::Up
     } else if down > 0 {
-        // Too few agents see the target down, but none gets a response.
+        // No agent gets a response, but too few of them see the target down to reach the quorum.
         State::Unknown
     } else if counts[State::Unreachable as usize] > 0 {
         State::Unreachable

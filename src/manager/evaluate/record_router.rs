@@ -26,8 +26,8 @@ use crate::probe::schedule::host_no;
 /// The maximum number of summaries buffered per target.
 const BUFFERED_SUMMARIES_MAX: usize = 16;
 
-/// A callback that receives an agent-target pair, the time on the manager's clock, the record for
-/// that pair, and the full result if it is available.
+/// A callback for routed records. Its arguments are the agent-target pair, the time on the
+/// manager's clock, the record, and the full probe result if it is available.
 pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
 /// Returns an identifier for the target's host at the time `at`, or 0 if the target's results
@@ -41,10 +41,11 @@ pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
 /// The buffers for routing one agent's records.
 #[derive(Debug, Default)]
 pub struct RecordRouter {
-    /// The periods in which the agent had anchors (targets that test its uplink). During these, the
-    /// anchors decide whether the uplink was down, and the agent's own diagnosis is ignored.
+    /// The periods in which the agent had targets that test its uplink. During these periods, those
+    /// targets decide whether the uplink was down, and the agent's own diagnosis is ignored.
     anchored: Spans,
-    /// The results from summaries that have not been emitted yet, by target.
+    /// For each target, the results that were expanded from summary records and have not been
+    /// emitted yet.
     summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
     /// Unanswered probes from older agents, held back until their cause is known.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
@@ -57,11 +58,13 @@ impl RecordRouter {
         self.anchored = Spans::new(eras.collect());
     }
 
-    /// Processes the next record, and calls `emit` for each row record that is ready.
+    /// Processes the agent's next record, and calls `emit` for each per-target record that is
+    /// ready.
     ///
-    /// `manager_time` converts the agent's timestamps, `find` looks up a row by its target's name
-    /// at a given time, and `host_of` returns a row's [`host_id`]. Returns `true` if the record
-    /// marks a restart of the agent, in which case nothing was measured since the previous record.
+    /// `manager_time` converts the agent's timestamps, `find` looks up an agent-target pair by the
+    /// target's name at a given time, and `host_of` returns a pair's [`host_id`]. Returns `true` if
+    /// the record marks a restart of the agent, in which case nothing was measured since the
+    /// previous record.
     pub fn route<R: Copy>(
         &mut self,
         record: &Record,
@@ -90,8 +93,8 @@ impl RecordRouter {
                     if ends.into_iter().all(|at| find(&sums.target, at).is_none()) {
                         continue;
                     }
-                    // Derive the start from the end. `manager_time` may clamp times to the present,
-                    // and no result may be dated after that.
+                    // Derive the summary's start time from its end time. `manager_time` may clamp
+                    // the end to the present, and no result may be dated later than that.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));
                     self.buffer_summary(
                         &sums.target,
@@ -128,8 +131,8 @@ impl RecordRouter {
 
     /// Converts a probe result into the input for its target's timeline.
     fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
-        // If the agent has anchors (targets that test its uplink), a failure that it attributes to
-        // its network is recorded as a normal failure. The anchors may excuse it later.
+        // If the agent has targets that test its uplink, record a normal failure even if the agent
+        // blames its network. The failure is suppressed later if those targets were down too.
         let defers_to_anchors = sample.network == Some(false) && self.anchored.contains(at);
         if sample.is_unknown() && !defers_to_anchors {
             return RowRecord::Unknown;
@@ -171,8 +174,8 @@ impl RecordRouter {
         waits
     }
 
-    /// Emits the buffered results that can now be diagnosed. Those for which the agent's network
-    /// was down become [`RowRecord::Unknown`].
+    /// Emits the buffered results whose cause is now known. If the agent's network was down, a
+    /// result is emitted as [`RowRecord::Unknown`].
     fn release_unanswered(
         &mut self,
         may_answer: fn(AddressScope) -> bool,
@@ -186,8 +189,8 @@ impl RecordRouter {
         }
     }
 
-    /// Buffers the results of a summary. If the target has too many buffered summaries, the oldest
-    /// is emitted.
+    /// Expands a summary record into results, and buffers them. If the target has too many buffered
+    /// summaries, the results of the oldest one are emitted.
     fn buffer_summary(
         &mut self,
         target: &Name,
@@ -204,7 +207,8 @@ impl RecordRouter {
         }
     }
 
-    /// Emits a target's buffered summary results from before `end`.
+    /// Emits those of a target's buffered results that were expanded from summaries and are dated
+    /// before `end`.
     fn catch_up(&mut self, target: &Name, end: Wall, emit: &mut EmitByName<'_>) {
         let Some(waiting) = self.summaries.get_mut(target) else {
             return;
@@ -219,8 +223,9 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// Emits all targets' buffered summary results from before `end`. Also emits all unanswered
-    /// probes, because no more evidence about them will arrive.
+    /// For every target, emits the buffered results that were expanded from summaries and are dated
+    /// before `end`. Also emits all held-back probes that got no response, because no more evidence
+    /// about their cause will arrive.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
         let targets: Vec<Name> = self.summaries.keys().cloned().collect();
@@ -246,8 +251,8 @@ fn by_name<R>(
     }
 }
 
-/// Returns the record for a result from a summary. Compaction summarizes only probes that connected
-/// in under a second, so the connect time is capped accordingly.
+/// Returns the timeline input for one result that was expanded from a summary. Only probes that
+/// connected in under a second are ever summarized, so the connect time is capped accordingly.
 fn summarized_result(us: u64) -> RowRecord {
     RowRecord::Result { answered_us: Some(us), packets: Some(Packets::Connected(us.min(999_999))) }
 }

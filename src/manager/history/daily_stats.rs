@@ -55,16 +55,16 @@ object_fields!(DailyStats: targets, until);
 object_fields!(SavedTarget: name, id, days, changes);
 
 impl DailyStats {
-    /// Loads the file from the data directory, and names its targets as `catalogue` does. A missing
-    /// or corrupt file is treated as empty.
+    /// Loads the file from the data directory, and updates its target names to match `catalogue`. A
+    /// missing or corrupt file is treated as empty.
     pub fn load(data: &Path, catalogue: &Catalogue) -> DailyStats {
         let saved: DailyStats =
             files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default();
         saved.with_current_labels(catalogue)
     }
 
-    /// Renames the targets according to `catalogue`, and drops the data that the user has chosen to
-    /// forget.
+    /// Renames the targets according to `catalogue`, and drops the data that the user removed with
+    /// `remove --with-data`.
     pub fn with_current_labels(mut self, catalogue: &Catalogue) -> DailyStats {
         let until = self.until.unwrap_or_default();
         self.targets.retain_mut(|saved| {
@@ -149,8 +149,8 @@ impl DailyStats {
         Some(&self.targets[index])
     }
 
-    /// Splices a target's saved state changes with `known`, which was computed from records and is
-    /// reliable only from `from` onwards.
+    /// Combines a target's saved state changes with those in `known`, which were computed from
+    /// records and are reliable only from the time `from` onwards.
     pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
@@ -167,8 +167,8 @@ impl DailyStats {
         changes
     }
 
-    /// Merges a target's saved days into `counted`, the days counted from its records. For each
-    /// day, the source with more probes is used.
+    /// Merges a target's saved daily probe counts into `counted`, which holds the counts from its
+    /// records. For each day, the source with more probes is used.
     pub fn days(&self, target: &Name, mut counted: Days) -> Days {
         let saved = self.target(target).map(|target| decode_days(&target.days));
         for (day, saved) in saved.unwrap_or_default() {
@@ -185,7 +185,8 @@ impl DailyStats {
 }
 
 impl SavedTarget {
-    /// Deletes the state changes within the `forgotten` periods, and the days that overlap them.
+    /// Deletes the state changes within the `forgotten` periods, and the probe counts of the days
+    /// that overlap those periods.
     fn forget(&mut self, forgotten: &Spans) {
         if forgotten.is_empty() {
             return;

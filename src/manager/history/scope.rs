@@ -20,7 +20,7 @@ pub struct Scope {
     pub read: Span,
     /// The maximum number of state changes kept per agent and target.
     pub changes_max: usize,
-    /// Whether segments that begin after `read` may be skipped.
+    /// Whether to skip the history files that begin after the period `read`.
     pub(crate) skips_later_records: bool,
     /// The targets by their unique names, including those that were removed after the start of
     /// `read`.
@@ -64,8 +64,8 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // For times before the manager kept a history of the fleet, later records are needed to
-        // show that a target had not been added yet.
+        // Later records can't be skipped if the period predates the recorded history of the fleet,
+        // because only they can show that a target had not been added yet.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

@@ -18,7 +18,8 @@ use crate::model::stats::charts::Series;
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// How long the first replay waits after the start, so that agents can deliver their backlogs.
+/// How long after startup to wait before the first replay, so that agents can deliver their
+/// backlogs.
 const FIRST_DELAY: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_secs(3600);
 /// The pause after a replay lasts at least this multiple of the replay's duration.

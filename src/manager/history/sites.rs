@@ -19,7 +19,8 @@ use crate::model::{Id, Name, Wall};
 use crate::sys::files;
 
 const FILE: &str = "sites.json";
-/// The maximum number of outages, and of running periods, that are saved per site.
+/// The maximum number of outages saved per site. The same limit applies to the periods in which the
+/// site's agent was running.
 const SAVED_MAX: usize = 1_000;
 /// How long saved timelines are kept.
 const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
@@ -76,7 +77,7 @@ pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOut
     all
 }
 
-/// Converts a site's timeline to the form that targets use.
+/// Converts a site's timeline to a list of state changes, as used for targets.
 fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     let down: Vec<Span> = timeline.outages.iter().map(SiteOutage::span).collect();
     let edges = down.iter().chain(&timeline.running).flat_map(|span| [span.from, span.until]);
@@ -110,8 +111,8 @@ pub(crate) struct SavedSites {
 
 #[derive(Debug)]
 struct SavedSite {
-    /// The ID of one of the site's histories. It identifies the site across renames, and no longer
-    /// matches once the agent has been removed with its data.
+    /// The ID of one of the histories of the site's agent. It still identifies the site after a
+    /// rename, but matches nothing once the agent has been removed with its data.
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
@@ -121,7 +122,8 @@ object_fields!(SavedSites: sites, until);
 object_fields!(SavedSite: id, running, outages);
 
 impl SavedSites {
-    /// Collects the last year of each timeline. Each is paired with the ID of one of its histories.
+    /// Collects the last year of each site's timeline. Each timeline comes with the ID of one of
+    /// the site's histories.
     pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
@@ -145,8 +147,8 @@ impl SavedSites {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Extends `known`, which is complete only from `from` onwards, with the saved timeline of the
-    /// site that owns the histories `ids`.
+    /// Completes `known`, which is reliable only from the time `from` onwards, with the site's
+    /// saved timeline. The site is identified by the `ids` of its histories.
     pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;

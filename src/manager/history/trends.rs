@@ -205,7 +205,8 @@ impl Trends {
 struct HistoryReader {
     /// The position for incremental reads, or `None` before the initial replay.
     tail: Option<Tail>,
-    /// The manager's count of retroactive clock corrections at the time of the last replay.
+    /// The number of retroactive clock corrections that the manager had made at the time of the
+    /// last replay.
     retold: usize,
     names: NameInterner,
     clocks: ClocksCache,
@@ -226,8 +227,8 @@ impl HistoryReader {
         Ok(true)
     }
 
-    /// Replays the last 90 days from scratch and positions the tail at their end. The counters
-    /// receive only records that they have not counted yet.
+    /// Replays the last 90 days from scratch, and continues reading from where the replay ends. The
+    /// counters receive only records that they have not counted yet.
     fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
         // Save first: some records may have been deleted since the last replay, and `HistoryWindow::read`
         // fills in that period from the saved file.
@@ -237,7 +238,7 @@ impl HistoryReader {
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // Records from before the window are skipped, so the positions start after them.
+        // Records from before the window are skipped, so start the read positions after them.
         let mut progress = ReplayProgress {
             last: positions(core.data(), scope.read.from)?,
             ..ReplayProgress::default()
@@ -297,7 +298,7 @@ struct ReplayProgress {
 impl ReplayProgress {
     fn advance(&mut self, run: RunId, span: SeqSpan) {
         let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // Records before the first one of a run were deleted, so they don't count as missing.
+        // Records before a run's first stored record were deleted, so they don't count as missing.
         if self.run.replace(run) == Some(run) {
             self.missing += span.first.saturating_sub(last + 1);
         }
@@ -393,7 +394,8 @@ impl HistoryWindow<Charts> {
         let counted = (first..).zip(self.probes(target, None, Series::Days, now, part));
         let counted: Days = counted.filter(|(_, bar)| bar.probes > 0).collect();
         let mut days = self.saved.days(target, counted.clone());
-        // A saved day can't be split between groups.
+        // Keep only the saved days that the target spent entirely in the selected groups, because a
+        // day's counts can't be split.
         let selected = self.selected_spans(target, part);
         days.retain(|day, _| selected.covers(day_span(*day)));
         for (day, probes) in counted {

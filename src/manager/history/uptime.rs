@@ -198,7 +198,7 @@ pub mod tests {
         ] {
             assert_eq!(outage_sums(rule, &seen[..agents], &[]), expected, "{rule:?} {agents}");
         }
-        // An agent does not count while it has no results.
+        // An agent has no vote while it has no results.
         for (other, expected) in
             [("uuuu....uuuu", (1, 3, 1, 3)), ("uuuuuuuuu...", (0, 0, 0, 0)), ("", (1, 4, 1, 4))]
         {

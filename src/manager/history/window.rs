@@ -89,8 +89,8 @@ pub struct HistoryWindow<C> {
     walks: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
     /// For each agent with deleted records, the time of its oldest remaining record.
     certain_from: BTreeMap<Name, Wall>,
-    /// The periods in which a name belonged to an agent that has since been renamed. Those agents'
-    /// results are listed under their new names.
+    /// For each former agent name, the periods in which it was in use. The results from these
+    /// periods are listed under the agent's new name.
     renamed_agents: HashMap<Name, Vec<Span>>,
     /// All agent-target pairs, sorted. `plan` and `verdicts` number them in this order.
     rows: Vec<RowName>,
@@ -188,7 +188,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             // The evaluated timelines were reset, so every agent-target pair has to be set again.
             changed.clone_from(&self.rows);
         }
-        // A last result that was still valid at the end of the window stays so, however long ago that is.
+        // If the last result was not yet stale at the end of the window, it stays valid no matter
+        // how long ago the window ended.
         let measured_at = now.min(self.scope.window.until);
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
@@ -257,7 +258,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods)
     }
 
-    /// Returns the periods whose records the manager has deleted or `agent` has lost.
+    /// Returns the periods whose records were deleted by the manager or lost by `agent`.
     pub(super) fn missing_records(&self, agent: &Name) -> Spans {
         let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
         let mut periods: Vec<Span> = walks.flat_map(|walk| walk.site.lost_periods()).collect();
@@ -376,8 +377,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         .outages
     }
 
-    /// Returns the fleet's agents whose records were deleted up to a time within the window, each
-    /// with the time of its oldest remaining record.
+    /// Returns the fleet's agents that are missing records from part of the window because those
+    /// were deleted. Each comes with the time of its oldest remaining record.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
         let mut deleted = Vec::new();
         for (agent, &from) in &self.certain_from {
@@ -505,9 +506,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Returns the availability within `window` of the fleet's sites, in fleet file order, followed
-    /// by those that have left the fleet but were monitored then. Each covers only the time for
-    /// which it belonged to `part`.
+    /// Returns the availability of each site within `window`. The fleet's sites come first, in
+    /// fleet file order, followed by former sites that were monitored during `window`. Each result
+    /// covers only the time in which the site belonged to the selection `part`.
     pub(crate) fn sites(&self, window: Span, part: &Selection, now: Wall) -> Vec<SiteReport> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
@@ -526,8 +527,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
     }
 
-    /// Returns when an agent's site belonged to `part`. A group has a site while the agent is its
-    /// member or probes one of its targets. At other times, the name may be another customer's.
+    /// Returns the periods in which an agent's site belonged to the selection `part`. A site
+    /// belongs to a group while its agent is a member of the group or probes one of the group's
+    /// targets. At other times, another customer may have used the agent's name.
     fn site_periods(&self, agent: &Name, part: &Selection) -> Spans {
         if !part.has_only_groups() {
             return Spans::new(vec![Span::ALL]);

@@ -220,8 +220,8 @@ impl Core {
             return;
         };
         let stamp = files::stamp(&path);
-        // If the system clock has been set to the other side of a recorded edit's time, reload so
-        // that the edit's date is corrected.
+        // Reload if the system clock was set backwards or forwards past the recorded time of an
+        // edit, so that the edit's time is corrected.
         let is_misdated = self.fleet().catalogue.is_misdated(self.now());
         if stamp == before && error.is_none() && !is_misdated {
             return;
@@ -237,7 +237,8 @@ impl Core {
         }
     }
 
-    /// Records that the file was rejected, and reports the error unless it is unchanged.
+    /// Records that the fleet file was rejected, and reports the error unless it is the same as the
+    /// previous one.
     fn reject_file(&self, file: &mut FleetFile, subject: &str, error: Error) {
         if file.error.as_ref() != Some(&error) {
             self.notice(format!("{subject}: not loaded; the previous configuration stays active"));

@@ -35,7 +35,8 @@ impl CurrentSecrets {
 }
 
 impl Core {
-    /// Gives each heartbeat of `fleet` a secret, and revokes the secrets of all others.
+    /// Assigns a URL secret to each heartbeat target in `fleet`, and revokes the secrets of all
+    /// other targets.
     pub(super) fn assign_heartbeat_secrets(&self, fleet: &Fleet) {
         let mut current = lock(&self.heartbeat_secrets);
         let secrets = current.secrets.for_fleet(fleet, || self.generate_heartbeat_secret());
@@ -113,13 +114,14 @@ impl Core {
     }
 }
 
-/// The process that receives a heartbeat, with the address of its `--http` if it has one.
+/// The process that receives a heartbeat's requests, with its `--http` address if it has one.
 enum Receiver {
     Manager(Option<SocketAddr>),
     Agent(Name, Option<SocketAddr>),
     /// An agent whose release does not support heartbeats.
     OlderAgent(Name),
-    /// An agent that has not yet reported to this manager process whether it serves HTTP.
+    /// An agent that has not connected since the manager started, so it is unknown whether it
+    /// serves HTTP.
     DisconnectedAgent(Name),
 }
 

@@ -183,8 +183,8 @@ impl Core {
 
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // Save the catalogue first. Until then, migrating from an earlier release still depends on
-        // the previous copy of the fleet file.
+        // Save the catalogue first. Until it is saved, migrating from an earlier release still
+        // needs the previous copy of the fleet file.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;
@@ -212,8 +212,8 @@ impl Core {
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // Save in the first round too, so that a host without a real-time clock has a recent lower
-        // bound for the time after a reboot.
+        // Save in the first round too. After a reboot, a host without a real-time clock then knows
+        // that the current time is no earlier than this save.
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
@@ -281,8 +281,9 @@ impl Core {
         snapshot
     }
 
-    /// Runs the evaluation thread, which updates the board when results arrive and at least once a
-    /// second. It never waits for the disk or a receiver while it holds the board's lock.
+    /// Runs the evaluation thread, which updates the targets' states when results arrive, and at
+    /// least once a second. It never waits for the disk or a receiver while it holds the lock on
+    /// those states.
     fn evaluation_loop(self: Arc<Core>) {
         let mut rounds = Rounds::default();
         loop {

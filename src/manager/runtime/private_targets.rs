@@ -18,8 +18,9 @@ use crate::model::config::KeyRule;
 const NAMED_MAX: usize = 10;
 
 impl Core {
-    /// If the new `agent` is in another network, pins each private or loopback target that is up to
-    /// the agents that reach it. Call this before the agent becomes active.
+    /// If the new `agent` is in another network, keeps it from probing private and loopback
+    /// addresses. Each such target that is up is restricted ("pinned") to the agents that already
+    /// reach it. Call this before the agent becomes active.
     ///
     /// # Errors
     ///
@@ -69,9 +70,9 @@ impl Core {
         Ok(())
     }
 
-    /// Returns a warning for each private address that is probed from different networks, and
-    /// another if some targets are restricted to agents only in the data directory and not in the
-    /// fleet file.
+    /// Returns a warning for each private address that is probed from different networks. Adds
+    /// another warning if some restrictions of targets to agents are saved only in the data
+    /// directory, not in the fleet file.
     pub(crate) fn private_address_warnings(&self) -> Vec<String> {
         let fleet = self.fleet();
         let ambiguous = self.board().ambiguous_targets();

@@ -27,7 +27,8 @@ pub use crate::compat::in_manager_silences::*;
 const FILE: &str = "silences.json";
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
-/// The maximum number of excluded periods per target, enough for 25 years of daily maintenance.
+/// The maximum number of maintenance periods per target that can be excluded from uptime, enough
+/// for 25 years of daily maintenance.
 pub(crate) const EXCLUDED_MAX: usize = 10_000;
 /// The shortest allowed silence.
 const LASTING_MIN: Duration = Duration::from_secs(1);
@@ -52,7 +53,8 @@ pub struct MutePeriod {
     pub targets: Vec<Pattern>,
     pub from: Wall,
     pub until: Wall,
-    /// `Some(true)` if the silence ends before `until` as soon as all its targets are up.
+    /// `Some(true)` if the silence ends early, without waiting for `until`, once all its targets
+    /// are up.
     pub until_up: Option<bool>,
     pub note: String,
 }
@@ -86,7 +88,8 @@ impl Muted<'_> {
             _ => &self.active,
         };
 
-        // Silences follow renames, whereas maintenance refers to the names in use at the time.
+        // Silences use the targets' current names, whereas past maintenance windows use the names
+        // that the targets had at the time.
         let past = self.others.filter(|_| at != self.now);
         let known = past.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
         let historical = known.map_or(target, |known| known.name_and_group_at(at));
@@ -99,7 +102,7 @@ impl Muted<'_> {
         None
     }
 
-    /// Returns the times within `window` that reports exclude for a target.
+    /// Returns the maintenance periods within `window` that reports exclude from a target's uptime.
     pub(crate) fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
         let fleet = self.others.map(|(_, fleet)| fleet).filter(|fleet| fleet.has_had_maintenance());
         let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
@@ -124,8 +127,8 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The edit time of the fleet file that the target names in the patterns come from. It is used
-    /// to apply later renames.
+    /// The edit time of the fleet file from which the patterns' target names were taken. Renames
+    /// after this time still have to be applied.
     named_at: Option<Wall>,
 }
 
@@ -143,8 +146,8 @@ impl Silences {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Applies target renames to the patterns, and deletes the silences of forgotten targets and
-    /// groups. Returns whether the silences need to be saved.
+    /// Applies target renames to the patterns, and deletes the silences of targets and groups that
+    /// were removed with their data. Returns whether the silences need to be saved.
     pub fn apply_renames(&mut self, catalogue: &Catalogue) -> bool {
         let named_at = self.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() || self.silences.is_empty() {
@@ -319,10 +322,11 @@ impl Silences {
     }
 }
 
-/// Returns whether a request to lift `request` applies to the silence for `pattern`.
+/// Returns whether the silence for `pattern` should be lifted when the user asks to unsilence
+/// `request`.
 ///
-/// If one of the `silenced` patterns equals the request, only that one is selected. Otherwise the
-/// request selects all those that it matches as a wildcard.
+/// If one of the `silenced` patterns equals the request, only that one is lifted. Otherwise the
+/// request is treated as a wildcard, and all patterns that it matches are lifted.
 fn selects(request: &Pattern, pattern: &Pattern, silenced: &[Pattern]) -> bool {
     request == pattern || (!silenced.contains(request) && request.matches(pattern.as_str()))
 }
@@ -339,8 +343,8 @@ fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
 }
 
 impl MutePeriod {
-    /// Returns whether the silence is for a target or a group whose history the user has chosen to
-    /// forget.
+    /// Returns whether the silence is for a target or a group that was removed with
+    /// `remove --with-data`.
     fn is_forgotten(&self, catalogue: &Catalogue) -> bool {
         self.targets.iter().any(|pattern| match pattern.as_str().strip_prefix(GROUP) {
             Some(group) => {

@@ -21,7 +21,8 @@ object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states,
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
-/// Maximum number of longer disconnections kept per agent. Reports use them to time site outages.
+/// Maximum number of longer disconnections kept per agent. Reports use them to determine when site
+/// outages began and ended.
 const LONG_AWAY_MAX: usize = 500;
 
 /// A period during which the agent was disconnected.
@@ -65,9 +66,10 @@ pub struct ClockSetting {
     pub base_ms: i64,
     /// The host's uptime at the first and the last record of the range.
     pub up_ms: Option<(u64, u64)>,
-    /// How far the clock was ahead of the manager's, if a keepalive has measured that.
+    /// How far the agent's clock was ahead of the manager's, if this has been measured from a
+    /// keepalive.
     pub ahead_ms: Option<i64>,
-    /// Set by earlier versions if `ahead_ms` was inferred rather than measured.
+    /// Set by earlier releases if `ahead_ms` was inferred rather than measured.
     pub is_estimate: Option<bool>,
     /// If set, steps of the manager's clock no longer change `ahead_ms`.
     pub is_settled: Option<bool>,
@@ -78,7 +80,7 @@ object_fields!(ClockSetting: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_esti
 /// The contents of an agent's state file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AgentState {
-    /// The agent's id, pinned by its first `hello`.
+    /// The agent's id, as given in its first `hello` message.
     pub id: Option<Id>,
     pub saved: Wall,
     pub clock_offset_ms: Option<i64>,
@@ -87,7 +89,7 @@ pub struct AgentState {
     pub states: Vec<RowState>,
     /// The history of the agent's clock, oldest first.
     pub clock_sets: Vec<ClockSetting>,
-    /// The id of the host's latest boot, and its time on the manager's clock.
+    /// The id of the host's latest boot, and the time of that boot on the manager's clock.
     pub boots: Vec<(String, i64)>,
     /// Whether a keepalive has arrived since the state was loaded. Not saved.
     pub has_compared: bool,
@@ -130,7 +132,8 @@ impl AgentState {
         self.away.last().is_some_and(|away| away.until.is_none())
     }
 
-    /// Returns the agent's disconnections as of `now`, for its site's timeline.
+    /// Returns the agent's disconnections as of `now`, from which the outages of its site are
+    /// derived.
     pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
         let absences = self.away.iter().map(|away| Absence {
             span: away.span(),

@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The edit time of the fleet file that the target names in `secrets` come from. It is used to
-    /// apply later renames.
+    /// The edit time of the fleet file from which the target names in `secrets` were taken. Renames
+    /// after this time still have to be applied.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -46,7 +46,7 @@ impl HeartbeatSecrets {
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
             // If the `was` setting merges two targets, keep the earlier target's secret, because
-            // jobs already use its URL.
+            // jobs already use the URL that contains it.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }
@@ -63,7 +63,7 @@ impl HeartbeatSecrets {
         HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
-    /// Sets the secret's hash on each heartbeat among an agent's targets.
+    /// Adds the hash of its URL secret to each heartbeat in an agent's list of targets.
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };

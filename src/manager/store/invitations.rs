@@ -61,8 +61,9 @@ pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
     Ok(invitation)
 }
 
-/// Returns the path of the key that an agent received for its invitation. Returns `None` if its key
-/// is configured by hand, or if the manager dials it.
+/// Returns the path of the key that an agent received in exchange for its invitation. Returns
+/// `None` if the agent's key is configured by hand, or if the manager connects to the agent rather
+/// than the reverse.
 pub fn key_file_of(data: &Path, agent: &FleetAgent) -> Option<PathBuf> {
     if agent.contact != Contact::DialsIn || agent.key_file.is_some() {
         return None;
@@ -76,7 +77,8 @@ pub fn is_invited(data: &Path, agent: &FleetAgent) -> bool {
     files::exists(&file(data, &agent.name, FIRST_INVITATION)) && key_file_of(data, agent).is_some()
 }
 
-/// Loads the active fleet of the manager on `data`, with invited agents marked as such.
+/// Loads the active fleet of the manager that uses the directory `data`, with invited agents marked
+/// as such.
 pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
     let now = clock::wall();
     let mut fleet = fleet_file::read_with_catalogue(data, path, now)?;

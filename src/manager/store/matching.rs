@@ -13,8 +13,8 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
-/// A [`Matcher`] that takes the former names of a history's agent into account, and that can look
-/// up `began` records from before the point at which reading started.
+/// A [`Matcher`] for one agent's history. It takes the agent's former names into account, and can
+/// look up `began` records that precede the point at which reading started.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,
@@ -36,7 +36,7 @@ impl HistoryMatcher {
         HistoryMatcher { matcher, dir: dir.to_path_buf(), earlier: None }
     }
 
-    /// Switches to another version of the catalogue, or to another name of the agent.
+    /// Switches to a new version of the catalogue, or to a new name for the agent.
     pub fn update(&mut self, agent: &Name, catalogue: &Arc<Catalogue>) {
         if !self.matcher.is_for(agent, catalogue) {
             self.matcher.set_catalogue(catalogue, agent_names(&self.dir, agent, catalogue));
@@ -83,8 +83,8 @@ impl EarlierRecords {
         EarlierRecords { before, offset_ms, unread, found: HashMap::new() }
     }
 
-    /// Returns the latest `began` record, which marks the start of probing, for the target `name`,
-    /// unless records were lost after it.
+    /// Returns the latest `began` record (the start of probing) for the target `name`. Returns
+    /// `None` if any records after it were lost.
     fn find(&mut self, dir: &Path, name: &Name, catalogue: &Catalogue) -> Option<Probing> {
         while !self.found.contains_key(name) {
             let segment = self.unread.pop()?;

@@ -15,13 +15,16 @@ use crate::model::{Epoch, Id};
 use crate::sys::files::{self, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 
-/// Maximum number of fully deleted runs that are remembered, so that they are not fetched again.
+/// Maximum number of fully deleted runs that are remembered so that their records aren't fetched
+/// from the agent again.
 const DELETED_MAX: usize = 1000;
 /// Maximum size of the file, enough for more than 100,000 runs.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Padding in the last line of the file, for runs that have no line yet.
+/// The number of spare bytes in the file's last line. They reserve disk space for runs that are
+/// added later.
 const PADDING_BYTES: usize = 1024;
-/// Additional padding per run, for the digits that a deletion adds to its line.
+/// The number of additional spare bytes per run. They reserve disk space for the digits that a
+/// deletion adds to the run's line.
 const PADDING_BYTES_PER_RUN: usize = 32;
 
 /// A position in a run, with the record totals up to that position.
@@ -44,7 +47,7 @@ pub struct KnownRun {
     pub deleted: Mark,
 }
 
-/// The file's last line. Its count of runs reveals missing lines.
+/// The file's last line. It states the number of runs, so that missing lines can be detected.
 struct Trailer {
     runs: u64,
 }
@@ -200,8 +203,8 @@ impl Runs {
         self.is_dirty = true;
     }
 
-    /// Catches up with the history, which is ahead of this list if the manager was killed before
-    /// saving it.
+    /// Updates this list from the history, which is more recent if the manager was killed before it
+    /// saved the list.
     ///
     /// If the file was not intact, the records before each run's first segment count as deleted.
     pub fn catch_up(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {

@@ -93,8 +93,8 @@ pub struct Tail {
 #[derive(Debug)]
 struct OpenSegment {
     path: PathBuf,
-    /// The scanner of the segment, or `None` for a finished run, whose file is closed to save
-    /// descriptors.
+    /// The reader of the segment. It is `None` if the run has finished, because the file is then
+    /// closed to save file descriptors.
     scanner: Option<Scanner>,
     /// The size of the segment when it was last read to its end.
     seen_bytes: u64,
@@ -146,8 +146,8 @@ impl Tail {
                 }
             }
             for (epoch, span) in self.take_deleted(id, &seen)? {
-                // Ignore a request from the callback to stop, because there are only a few of these
-                // entries for missing records.
+                // Ignore a request from the callback to stop, because only a few ranges of missing
+                // records are reported here.
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }
@@ -156,8 +156,8 @@ impl Tail {
         Ok(has_more)
     }
 
-    /// Forgets the read positions of an agent's epochs that no longer exist, and returns the ranges
-    /// of their records that retention deleted before they were delivered.
+    /// Forgets the read positions of an agent's epochs that no longer exist. Returns the ranges of
+    /// records in those epochs that were deleted before they could be read.
     fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.positions.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));

@@ -32,15 +32,16 @@ struct TimeAxis {
     from: Wall,
     until: Wall,
     bucket_ms: u64,
-    /// Number of buckets that are shown.
+    /// Number of time buckets that the chart shows.
     width: u64,
-    /// Number of buckets at the start of the range that precede the history, and are not shown.
+    /// Number of time buckets that are left out at the start of the range, because they precede the
+    /// recorded history.
     skipped: usize,
 }
 
 impl TimeAxis {
-    /// Limits `range` to the completed time buckets after `since`, the start of the history. If
-    /// there are none yet, the axis covers the current bucket.
+    /// Creates an axis for the completed time buckets of `range` that follow `since`, the start of
+    /// the history. If there are none yet, the axis covers the current bucket.
     fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
         let (bucket_ms, bucket_count) = range.size();
         let completed = bucket_count as u64 - 1;
@@ -52,7 +53,7 @@ impl TimeAxis {
         TimeAxis { from, until, bucket_ms, width, skipped: skipped as usize }
     }
 
-    /// Returns the coordinate of a time. Whole numbers are in the middle of their buckets.
+    /// Returns the x coordinate of a time. The middle of each time bucket falls on a whole number.
     fn x(&self, at: Wall) -> f64 {
         let offset_ms = at.clamp(self.from, self.until).0 - self.from.0;
         offset_ms as f64 / self.bucket_ms as f64 - 0.5
@@ -110,7 +111,8 @@ pub fn render(
     }
     let latency_axis = LatencyAxis::new(lines.iter().flatten().copied().max().unwrap_or_default());
 
-    // If the interval is longer than a bucket, empty buckets between probes aren't gaps.
+    // If the probe interval is longer than a time bucket, empty buckets between probes are normal
+    // and aren't drawn as gaps.
     let interval = status.rows.iter().map(|row| row.interval).max().unwrap_or_default();
     let gap_max = (interval.as_millis() as u64 / time_axis.bucket_ms) as usize;
     let mut paths = String::new();

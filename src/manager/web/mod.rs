@@ -58,7 +58,7 @@ struct Web {
     views: Mutex<Vec<Arc<View>>>,
     /// Serializes requests that read much of the history.
     reading: Mutex<()>,
-    /// Serializes requests that copy every agent's state of every target.
+    /// Serializes requests that copy the per-agent states of all targets.
     copying: Mutex<()>,
     names: Mutex<NameCache>,
 }
@@ -90,7 +90,7 @@ struct View {
     pages: Mutex<HashMap<Query, Arc<Page>>>,
 }
 
-/// A target in a [`View`].
+/// A target that is visible in a [`View`].
 struct ListedTarget {
     position: Position,
     overall: OverallStatus,
@@ -227,8 +227,7 @@ impl Web {
         }
     }
 
-    /// Returns each agent's status for each of `targets`, using the states and display names of
-    /// `view`.
+    /// Returns the per-agent statuses of `targets`, using the states and display names of `view`.
     fn agent_rows(&self, view: &View, targets: &[&ListedTarget]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
         let mut rows_by_target = Vec::new();

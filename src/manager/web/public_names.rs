@@ -31,7 +31,7 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
-    /// Selects the periods of each target's history that may be shown.
+    /// The periods of each target's history that the viewer may see.
     pub part: Selection,
 
     /// All targets, sorted by name.
@@ -124,8 +124,8 @@ impl DisplayNames {
     pub fn public_event(&self, event: &Event) -> Option<Arc<Event>> {
         let mut event = event.clone();
         let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };
-        // Look up the target as of the event, because its name or group may have changed since
-        // then.
+        // Look up the target as it was at the time of the event, because its name or group may have
+        // changed since then.
         let label = match self.fleet.catalogue.holder(target, event.at) {
             Some(known) if self.part.has_part(known, known.group_at(event.at)) => &known.label,
             Some(_) => return None,

@@ -39,8 +39,8 @@ impl Query {
         }
     }
 
-    /// Returns a link with the same filters, but with the given page number and period per uptime
-    /// bar.
+    /// Returns a link that keeps the current filters, but has the given `page` number and uptime
+    /// bar period (`by`).
     pub fn link(&self, page: usize, by: Series, text: &str) -> String {
         let is_current = page == self.page && by == self.by;
         let current = if is_current { " aria-current=\"true\"" } else { "" };

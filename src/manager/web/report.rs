@@ -66,8 +66,7 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     Ok(Reply::new(JSON, build(web, request, period, &patterns, &part)?.json()))
 }
 
-/// Builds the report for `period` on the targets that `patterns` select, which are passed as
-/// `part`.
+/// Builds the report for `period`. `part` holds the targets that `patterns` select.
 fn build(
     web: &Web,
     request: &Request,

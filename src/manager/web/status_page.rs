@@ -27,24 +27,24 @@ use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
-/// Normal number of rows per page.
+/// Normal number of targets per page.
 const ROWS_MAX: usize = 200;
-/// Upper limit on the rows per page. Pages grow up to this size so that all targets that need
-/// attention fit on the first one.
+/// Upper limit on the number of targets per page. Pages grow up to this size so that all targets
+/// that need attention fit on the first page.
 const ENLARGED_ROWS_MAX: usize = 1_000;
 /// Groups are never collapsed in a fleet with at most this many targets.
 const EXPANDED_MAX: usize = 12;
 /// Maximum number of targets in the matrix of current problems.
 const PROBLEMS_MAX: usize = 8;
-/// With more problems than this, the matrix doesn't fit on the first screen of a phone.
+/// Maximum number of current problems whose table fits on a phone's screen without scrolling.
 const PHONE_PROBLEMS_MAX: usize = 4;
-/// Maximum number of targets that are named above the matrix.
+/// Maximum number of targets that are listed by name above the table of current problems.
 const PROBLEM_NAMES_MAX: usize = 100;
 /// Maximum number of location columns in the matrix of current problems.
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
-/// Maximum number of other targets named in a group's heading.
+/// Maximum number of targets that are not down and are named in a group's heading.
 const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
@@ -153,8 +153,8 @@ fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTar
     view.targets.iter().filter(move |target| target.class() == class)
 }
 
-/// Adds the status banner, which shows the number of targets in each state, worst first, or the
-/// reason why results are missing. `details` is shown below it.
+/// Adds the status banner, with `details` below it. The banner shows either the number of targets
+/// in each state, worst first, or the reason why results are missing.
 fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
     counts.retain(|(_, count)| *count > 0);
@@ -170,7 +170,8 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     } else {
         let (worst, count) = counts.remove(0);
         let (colour, text) = headline(view, worst, count);
-        // Link the heading only if the filter would exclude some targets.
+        // Make the heading a filter link only if some targets are in other states, so that the
+        // filter has an effect.
         (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", &text) })
     };
 
@@ -216,7 +217,7 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: &str) ->
     element(&tag, text)
 }
 
-/// Explains why results are missing if the agents are the cause, as in
+/// If results are missing because of the agents, returns the reason, such as
 /// `attic has lost its network`.
 fn missing_results_cause(view: &View) -> Option<String> {
     if view.is_public() {
@@ -355,8 +356,8 @@ fn target_link(target: &Name) -> String {
     format!("<a class=\"i\" href=\"target/{target}\">{target}</a>")
 }
 
-/// Adds the requested page of the targets that match the query, with the filter above and the page
-/// links below.
+/// Adds the targets that match the query and belong on the requested page. The search filter goes
+/// above them, and the pagination links below.
 fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
     let view = table.view;
     let mut matching =
@@ -415,8 +416,8 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
     format!("Only {criteria}: {found} of {total} targets · <a href=\"./\">Show all</a>")
 }
 
-/// Adds the targets by group. In a large fleet, groups whose targets are all healthy or all failing
-/// are collapsed, and so are the healthy targets of the other groups.
+/// Adds the targets by group. In a large fleet, a group is collapsed if its targets are all healthy
+/// or all failing. In the other groups, only the healthy targets are collapsed.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
     let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
     let has_groups = rows.iter().any(|row| row.config.group.is_some());
@@ -471,7 +472,7 @@ fn add_table<'r>(
 /// If a group has several targets and they are all down or all unreachable, returns that state's
 /// category.
 fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
-    // The members are sorted by class, so it is enough to compare the first and the last.
+    // The targets are sorted by state category, so it is enough to compare the first and the last.
     let [first, .., last] = members else {
         return None;
     };
@@ -682,7 +683,7 @@ fn describe_recovery(change: &Change) -> Option<String> {
     match change.on {
         EventKind::Up if duration.is_zero() => Some("up".to_string()),
         EventKind::Up => Some(format!("up after {}", format_elapsed(duration))),
-        // A shorter disconnection is probably just a restart of the agent.
+        // Ignore a shorter disconnection, which is probably just a restart of the agent.
         EventKind::Agent if duration >= MIN_DISCONNECTED_TIME => {
             let event = match change.was.condition {
                 Condition::UplinkDown => "network restored",

@@ -76,7 +76,8 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
 fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
     let mut outages = outages::recent(view, Some(status.name)).unwrap_or_default();
     if status.state != State::Down {
-        // The list of outages can lag behind the state, so close an outage that has just ended.
+        // The list of outages can lag behind the target's state, so mark the latest outage as ended
+        // if the target has just recovered.
         if let Some(latest) = outages.first_mut() {
             latest.until.get_or_insert(status.since.unwrap_or(view.now));
         }
@@ -145,7 +146,8 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
     [day, week, month, p50, p95]
 }
 
-/// Formats the uptime over `days`, annotated with the downtime or else the share of failed probes.
+/// Formats the uptime over the last `days` days. It is annotated with the downtime or, if there was
+/// none, with the share of failed probes.
 fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
     let sums = view.trends.lock_data();
     let uptime = sums.past.uptime_of(target, None, days, view.now, &view.names.part);
@@ -189,8 +191,8 @@ fn default_range(view: &View, status: &TargetStatus<'_>, age: Duration) -> Serie
     if age < 4 * HOUR || has_recent_problem { Series::LastHour } else { Series::LastDay }
 }
 
-/// Formats links to the chart's ranges, up to the shortest one that covers the whole history. Empty
-/// if that leaves only one.
+/// Formats the links that switch the chart's time range. Ranges are offered up to the shortest one
+/// that covers the whole history. Empty if only one range would be offered.
 fn range_links(selected: Series, age: Duration) -> String {
     let mut links = Vec::new();
     for range in Series::CHARTS {

@@ -33,11 +33,12 @@ use crate::net::delivery::Attempt;
 
 /// How long an undelivered message is retried before it is replaced.
 const MESSAGE_LIFETIME: Duration = Duration::from_secs(300);
-/// Bounds of the retry backoff. Within them, the delay equals the time since the first failure.
+/// The minimum and maximum delay before a retry. Between these limits, the delay equals the time
+/// since the first failure.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(300);
-/// A message with this many events indicates a large incident. The next message then waits for
-/// [`BURST_WAIT`], so that it collects the remaining events.
+/// A message with at least this many events indicates a large incident. The next message is then
+/// delayed by [`BURST_WAIT`], so that it can include the incident's remaining events.
 const BURST_MIN: usize = 10;
 const BURST_WAIT: Duration = Duration::from_secs(80);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -54,7 +55,8 @@ pub struct Notified {
     pub condition: Condition,
     pub since: Wall,
     pub at: Wall,
-    /// Set if a message that reported this condition, or an improvement, may have been lost.
+    /// Whether the receiver may have missed the message that reported this condition, or one that
+    /// reported an improvement.
     unsure: bool,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
@@ -76,12 +78,14 @@ pub struct ReceiverState {
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The edit time of the fleet file that the target names in this state come from. It is used to
-    /// apply later renames.
+    /// The edit time of the fleet file from which this state's target names were taken. Renames
+    /// after this time still have to be applied.
     pub named_at: Option<Wall>,
-    /// The last delivered condition of recently reported targets, oldest first.
+    /// The targets that were reported recently, oldest report first, each with the condition in the
+    /// last message delivered about it.
     pub latest: Option<Vec<(Name, Notified)>>,
-    /// The open incidents about unchecked targets that have been reported to the receiver.
+    /// The open incidents that have been reported to the receiver. Each is about targets that an
+    /// agent can't check.
     pub(crate) incidents: Option<Vec<Incident>>,
     /// The value of `incidents` once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
@@ -123,9 +127,11 @@ pub struct Receiver {
     burst_at: Wall,
     /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`].
     try_at: Wall,
-    /// Whether the failure is permanent, in which case other receivers are notified of it.
+    /// Whether deliveries are failing permanently. If so, the other receivers are notified of the
+    /// failure.
     is_rejecting: bool,
-    /// Whether the failure concerns a message that is no longer in flight.
+    /// Whether the last delivery failure belongs to an earlier message rather than to the one being
+    /// sent.
     is_failure_past: bool,
     /// When and why the receiver was disabled, if its rule can't be used in this process's
     /// environment.
@@ -148,7 +154,8 @@ impl Receiver {
     }
 
     /// Applies a changed rule. If the destination may have changed, clears any backoff or permanent
-    /// rejection. This is always the case for a webhook file, whose URL can change at any time.
+    /// rejection. A webhook URL that is read from a file can change at any time, so it always
+    /// counts as changed.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
         let may_be_other = self.rule.way != rule.way
             || self.rule.headers != rule.headers
@@ -173,7 +180,7 @@ impl Receiver {
     }
 
     /// Compares the current state with what the receiver was last sent. Once `group_wait` has
-    /// passed, the differences and any unreported past outages become the message in flight.
+    /// passed, creates the next message from the differences and any unreported past outages.
     pub fn observe(
         &mut self,
         facts: &impl AlertSource,
@@ -264,7 +271,8 @@ impl Receiver {
         if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
-    /// Returns, for each agent, any change in which targets it can check, with a description.
+    /// Returns and describes, for each agent, any change in the set of targets that the agent is
+    /// unable to check.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.state.notified.keys() {
@@ -287,8 +295,8 @@ impl Receiver {
         changes
     }
 
-    /// Stores the updates to the receiver's incidents that apply whether or not a message is
-    /// delivered.
+    /// Stores the receiver's updated `incidents`, and schedules the next check and message. These
+    /// updates take effect immediately, without waiting for a message to be delivered.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -296,7 +304,8 @@ impl Receiver {
             self.save_at = Some(now);
         }
         if review.agents.values().any(AgentReview::has_opened) {
-            // A new incident has already waited for `group_wait`.
+            // Backdate the start of the wait, because an incident is only opened after `group_wait`
+            // has passed.
             let waited_since = now.before(self.rule.group_wait);
             self.waiting_since = Some(self.waiting_since.unwrap_or(now).min(waited_since));
         }
@@ -328,8 +337,8 @@ impl Receiver {
         self.state.in_flight = Some(message);
     }
 
-    /// Removes recoveries that no longer need to be resent, and entries for a former name of the
-    /// manager.
+    /// Removes the stored recoveries that no longer need to be resent. Also removes entries that
+    /// refer to the manager by a former name.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -353,15 +362,16 @@ impl Receiver {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // Incident services group events themselves.
+        // An incident management service groups events itself, so it needs no wait after a burst.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         let burst_ends = if groups_bursts { self.burst_at.after(BURST_WAIT) } else { Wall(0) };
         self.due_at = since.after(self.rule.group_wait).max(burst_ends);
         now < self.due_at
     }
 
-    /// Updates the names of renamed targets. For an incident service, open problems keep their old
-    /// name, because an incident must be resolved under the name that opened it.
+    /// Updates the names of renamed targets. If the receiver is an incident management service,
+    /// open problems keep their old name, because an incident must be resolved under the name it
+    /// was opened with.
     fn rename(&mut self, catalogue: &Catalogue) {
         let named_at = self.state.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() {
@@ -404,8 +414,8 @@ impl Receiver {
 
     /// Returns the events for a message: the changes in order of severity, then the past outages.
     ///
-    /// Changes that the receiver is not subscribed to are marked as reported. `texts` overrides the
-    /// board's description for some subjects.
+    /// Changes that the receiver is not subscribed to are marked as reported. For the subjects in
+    /// `texts`, the given text replaces the default description.
     fn pick_events(
         &mut self,
         facts: &impl AlertSource,
@@ -477,7 +487,7 @@ impl Receiver {
     }
 
     /// Returns when the next reminder is due, or the next notice that a target can't be checked,
-    /// assuming that nothing changes.
+    /// whichever is earlier. Assumes that nothing changes until then.
     pub fn reminds_at(&self) -> Option<Wall> {
         let oldest = self.state.notified.values().map(|known| known.at).min();
         let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
@@ -541,7 +551,7 @@ impl Receiver {
         Some(message)
     }
 
-    /// Makes `message` a reply to the e-mails that first reported the problems that it is about.
+    /// Makes `message` a reply to the e-mails that first reported its problems.
     pub(crate) fn add_to_threads(&self, message: Notification) -> Attempt {
         let mut replies_to = Vec::new();
         for event in &message.events {
@@ -594,8 +604,8 @@ impl Receiver {
         self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
-    /// Abandons the message in flight. Because the message may or may not have arrived, the worse
-    /// of the old and the new condition is recorded as reported for each subject.
+    /// Abandons the message that is being sent. It may or may not have arrived, so for each
+    /// subject, the receiver is assumed to know the worse of the old and the new condition.
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
@@ -609,8 +619,8 @@ impl Receiver {
         self.save_at = Some(now);
     }
 
-    /// Returns the condition that `message` reports for each subject. A past outage implies a
-    /// recovery if its subject was last reported as down.
+    /// Returns the condition that `message` reports for each subject. If a subject was last
+    /// reported as down, listing a finished outage of it counts as reporting its recovery.
     fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut reported = BTreeMap::new();
         // A past outage does not resolve an incident; only a recovery event does.
@@ -682,8 +692,8 @@ impl Receiver {
         }
     }
 
-    /// Returns the changes to report, for every subject that has a problem now or had one in the
-    /// last message. `ended` holds the unreported past outages.
+    /// Returns the changes to report for all subjects that either have a problem now or had one in
+    /// the last message. `ended` holds the unreported past outages.
     fn differences(
         &self,
         facts: &impl AlertSource,
@@ -697,8 +707,8 @@ impl Receiver {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
         });
         subjects.extend(self.state.notified.keys().cloned());
-        // Skip the subjects about targets that an agent can't check. They differ between receivers,
-        // so `coverage_changes` handles them separately.
+        // Skip reports that an agent can't check some targets. These differ between receivers, so
+        // `coverage_changes` handles them separately.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
         for subject in subjects {
@@ -723,7 +733,8 @@ impl Receiver {
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // Any later failure was too short to count as an outage, so report the end of this one.
+            // Report the end of this outage. Any failure after it was too short to count as another
+            // outage.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
             // The subject was last reported as down, but has recovered and failed again since then.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
@@ -734,8 +745,8 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns the condition of `subject` that the receiver is certain to have been sent. If the
-    /// message about the current condition, `is`, may have been lost, assumes that no problem was
+    /// Returns the last condition of `subject` that has certainly reached the receiver. If the
+    /// message about the current condition (`is`) may have been lost, assumes that no problem was
     /// reported.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
@@ -774,7 +785,8 @@ impl Receiver {
         Some(condition.since(is.since))
     }
 
-    /// Returns the details that this receiver may see if `subject` is an agent with a problem.
+    /// If `subject` is an agent with a problem, returns the details of that problem that this
+    /// receiver is allowed to see.
     fn visible_trouble(
         &self,
         facts: &impl AlertSource,

@@ -17,8 +17,8 @@ impl Receiver {
         self.disabled.as_ref().or(self.state.failing.as_ref())
     }
 
-    /// Returns the e-mail recipients for whom the server refused the latest message while accepting
-    /// it for others.
+    /// Returns the recipients that the mail server refused for the latest message, if it accepted
+    /// the other recipients.
     pub(crate) fn refused_recipients(&self) -> &[RefusedRecipient] {
         self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
     }
@@ -157,8 +157,8 @@ impl Receiver {
         vec![log_line]
     }
 
-    /// Marks the receiver as working again after a test message or a partial retry was delivered. A
-    /// message that was waiting for the hourly retry is sent now.
+    /// Marks the receiver as working again, after a successful test message or a successful resend
+    /// to refused recipients. Any message that was waiting for the hourly retry is sent now.
     fn resume(&mut self, now: Wall) -> Option<String> {
         if self.state.in_flight.is_none() {
             return self.clear_failure(now);

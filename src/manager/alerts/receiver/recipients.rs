@@ -97,7 +97,7 @@ impl Recipients {
         self.deferred.iter().map(|deferred| deferred.try_at).min()
     }
 
-    /// Returns the times that must be shifted when the clock is stepped.
+    /// Returns all stored timestamps, so that they can be shifted after a clock step.
     pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
         self.deferred.iter_mut().map(|deferred| &mut deferred.try_at)
     }

@@ -104,8 +104,8 @@ impl Arrivals {
     }
 }
 
-/// Returns the connection changes within `span`, in chronological order. The last earlier change of
-/// each agent is moved to the start of the span, where it provides the initial state.
+/// Returns the connection changes within `span`, in chronological order. To provide each agent's
+/// initial state, its last change before `span` is included too, dated at the start of `span`.
 fn link_changes_within(histories: &[AgentHistory], span: Span) -> Vec<LinkChange> {
     let mut all: Vec<_> = histories.iter().flat_map(AgentHistory::link_changes).collect();
     all.retain(|change| change.at < span.until);

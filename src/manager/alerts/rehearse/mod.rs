@@ -50,7 +50,8 @@ pub struct ReceiverComparison {
 /// The outcome of replaying a period under two sets of rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rehearsal {
-    /// The period covered. It starts later than requested if older results have been summarised.
+    /// The period that was replayed. It starts later than requested if the older results have been
+    /// compacted into summaries.
     pub window: Span,
     /// When the first replayed record arrived, or `None` if there were no records.
     pub first_arrival: Option<Wall>,
@@ -162,7 +163,8 @@ fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
     outages
 }
 
-/// The alerting part of a manager, driven by recorded time and without any I/O.
+/// A simulated manager that only evaluates results and raises alerts. It takes the time from the
+/// replayed records, and performs no I/O.
 struct ReplayManager<'f> {
     fleet: &'f Fleet,
     silences: &'f Silences,
@@ -230,8 +232,8 @@ impl<'f> ReplayManager<'f> {
         by_receiver
     }
 
-    /// Schedules the next evaluation round for `at`, or as soon after it as the minimum gap between
-    /// rounds allows. The round is never postponed.
+    /// Schedules the next evaluation round for `at`, or as soon afterwards as the minimum gap
+    /// between rounds allows. A round that is already scheduled earlier keeps its time.
     fn request_round(&mut self, at: Wall) {
         let earliest = self.last_round_at.after(rounds::MIN_ROUND_INTERVAL).max(at);
         self.next_round_at = self.next_round_at.min(earliest);
@@ -280,8 +282,8 @@ impl<'f> ReplayManager<'f> {
         let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
-        // Don't skip rounds while a receiver is waiting or has yet to see this round's outcome. A
-        // pause below the maximum indicates the latter.
+        // Don't skip rounds while a receiver is waiting, or while receivers have yet to see this
+        // round's outcome. In the second case, `pause` is shorter than the maximum.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

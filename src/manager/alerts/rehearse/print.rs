@@ -13,8 +13,8 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_latency, micros, pluralize};
 use crate::model::millis;
 
-/// Maximum length of each list in the text output, which shows the latest messages and the longest
-/// outages.
+/// Maximum number of entries in each list of the text output. Longer lists are cut to the latest
+/// messages or the longest outages.
 const LINES_MAX: usize = 20;
 
 impl Rehearsal {

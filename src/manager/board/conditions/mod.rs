@@ -33,13 +33,13 @@ pub trait AlertSource {
     fn catalogue(&self) -> &Catalogue;
     /// Builds the alert event for a change, with its description and each agent's view.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns why each unmuted stale or unknown target can't be checked, even if it is too early
-    /// to report that.
+    /// Returns the reason why each stale or unknown target can't be checked, even if it is too
+    /// early to report it. Muted targets are omitted.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target can currently be checked, and since when.
     fn visibility(&self, target: &Name) -> Visibility;
-    /// Returns the details of an agent's problems that a receiver of the targets in `selection` may
-    /// see.
+    /// Returns the details of an agent's problems that may be shown to a receiver that covers only
+    /// the targets in `selection`.
     fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
         VisibleTrouble::All
     }
@@ -52,7 +52,8 @@ pub struct BoardView<'b> {
 }
 
 impl BoardView<'_> {
-    /// Returns the manager's name if it is receiving usable results and storing them.
+    /// Returns the manager's name if the manager is healthy, meaning that it is receiving usable
+    /// results and storing them.
     fn alive(&self) -> Option<&Name> {
         if self.board.is_receiving_results(self.now) {
             self.board.storing_manager.as_ref()
@@ -167,7 +168,8 @@ impl AlertSource for BoardView<'_> {
         let Some(target) = what.target() else { return event };
         event.address = Some(board.target_config(target).full_address());
 
-        // The agents' current views are irrelevant to a certificate or a past outage.
+        // Omit the agents' current results, which are irrelevant to an event about a certificate or
+        // a past outage.
         if matches!(what, SubjectIndex::Certificate(_)) || event.is_past() {
             return event;
         }
@@ -271,7 +273,8 @@ impl Board {
         is_confirmed.then_some(announced)
     }
 
-    /// Returns each agent's view of a target, omitting agents that have reported nothing about it.
+    /// Returns the target's status as seen by each agent, omitting agents that have reported
+    /// nothing about it.
     fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
         let mut views = Vec::new();
         for row_no in self.plan.rows_of(target) {

@@ -7,7 +7,8 @@ use crate::manager::evaluate::site::{SIGNIFICANT, SiteContext};
 use crate::model::Wall;
 
 impl Link {
-    /// Returns the agent's disconnections as of `now`, for its site's timeline.
+    /// Returns the agent's disconnections as of `now`, from which the outages of its site are
+    /// derived.
     pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
         lock(&self.inner).state.site_context(now)
     }
@@ -23,7 +24,8 @@ impl Link {
             inner.has_unsaved_absence = true;
         }
 
-        // Also record a disconnection for an agent that went away while the manager was stopped.
+        // Also record a disconnection if the agent became unreachable while the manager was
+        // stopped.
         let is_overdue = !inner.shown.connected && now.since(inner.shown.since) >= AWAY_AFTER;
         if is_overdue && inner.state.id.is_some() && !inner.state.is_away() {
             inner.state.record_disconnect(inner.shown.since, now, &inner.shown.last_error);

@@ -34,7 +34,7 @@ impl Link {
         Ok(())
     }
 
-    /// Selects the key that the agent's `open` message refers to.
+    /// Selects the key whose ID the agent sent in its `open` message.
     pub fn select_key(&self, theirs: &Open) -> std::result::Result<Option<Key>, Refusal> {
         let keys = self.current_keys();
         match handshake::select_key(keys.as_deref(), theirs) {

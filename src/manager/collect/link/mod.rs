@@ -56,11 +56,11 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(IDLE_TIMEOUT_S);
 #[derive(Default)]
 struct Inner {
     state: AgentState,
-    /// The state shown on the board, except for the fields that [`Inner::link_state`] computes.
+    /// The connection state for display, except for the fields that [`Inner::link_state`] computes.
     shown: board::LinkState,
-    /// The agent's configuration. The link does nothing before it is set.
+    /// The configuration that the agent should have. The link is idle until this is set.
     wanted: Option<AgentConfig>,
-    /// The capabilities that `wanted` is adapted to.
+    /// The agent capabilities to which the configuration in `wanted` has been adapted.
     capabilities: Capabilities,
     /// The capabilities in the agent's latest hello. Older agents list none.
     listed_capabilities: Option<Capabilities>,
@@ -78,8 +78,8 @@ struct Inner {
     /// cause may have been temporary, such as a full disk.
     offer_at: Mono,
     outbox: VecDeque<Message>,
-    /// For each run, the last sequence number passed to the board. The agent resends records that
-    /// were not stored, and the board must not count them twice.
+    /// For each run of the agent, the sequence number of the last record that was evaluated. The
+    /// agent resends records that were not stored, and they must not be counted twice.
     board_cursors: HashMap<Epoch, u64>,
     /// Whether the session is being restarted deliberately, in which case its end is not reported
     /// as a disconnect.
@@ -123,7 +123,8 @@ pub struct Link {
     inner: Mutex<Inner>,
     /// Locked while the state is saved.
     saving: Mutex<()>,
-    /// Runs the link's disk operations in order, off the reading thread.
+    /// Runs the link's disk operations in order, so that they don't block the thread that reads
+    /// from the agent.
     disk_queue: Arc<SerialQueue>,
     notifier: Notifier,
     stopped: AtomicBool,
@@ -186,11 +187,12 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells an agent that has guessed its internet connection to be down that it is working.
+    /// Tells the agent that its internet connection works, overruling the agent's guess that it is
+    /// down.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
-        // An older agent would reject this message, and one may have connected since the guess was
-        // overruled.
+        // Check again, because an older agent may have connected in the meantime, and it would
+        // reject this message.
         let is_guessing = inner.shown.connected && inner.shown.path.is_some();
         if is_guessing && !inner.outbox.contains(&Message::Overrule) {
             inner.outbox.push_back(Message::Overrule);
@@ -199,8 +201,7 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Records that record `seq` is being passed to the board. Returns false if the board has
-    /// already received it.
+    /// Marks record `seq` as evaluated. Returns false if it has been evaluated before.
     pub fn advance_board_cursor(&self, epoch: Epoch, seq: u64) -> bool {
         let cursors = &mut lock(&self.inner).board_cursors;
         if cursors.len() > BOARD_CURSORS_MAX {
@@ -271,11 +272,11 @@ impl Link {
                 self.manager.clear_failures(&format!("agent {}: ", self.name));
             }
             if was_connected || reported.is_empty() {
-                // The board reports this disconnect as an event.
+                // Don't log this disconnect, because it is already reported as an event.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // Repeated failures are only logged if the agent was reached, which usually means
-                // that the key is wrong.
+                // Log a repeated failure only if the agent was reachable. Such a failure usually
+                // means that the key is wrong.
                 self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
             // An agent that dials in applies its own backoff. The short delay here only guards
@@ -418,7 +419,8 @@ impl Link {
         channel::shut_down(&writer.stream);
     }
 
-    /// Passes the state of the link to the board, unless another link has replaced this one.
+    /// Publishes the state of this connection for evaluation and display, unless another link has
+    /// replaced this one.
     fn publish(&self) {
         if self.is_stopped() {
             return;
@@ -443,7 +445,7 @@ impl Link {
         lock(&self.inner).state.clone()
     }
 
-    /// Returns the state of the link as the board shows it.
+    /// Returns the state of the connection, for evaluation and display.
     pub(crate) fn shown(&self) -> board::LinkState {
         lock(&self.inner).link_state()
     }
@@ -458,7 +460,7 @@ impl Link {
         inner.state.states = self.manager.board().row_states(&self.name);
         inner.state.saved = self.manager.now();
         let state = inner.state.clone();
-        // Saving can take seconds, and incoming results need the lock.
+        // Release the lock, because saving can take seconds and would block incoming results.
         drop(inner);
         let saved = state.save(self.manager.data(), &self.name);
         saved.inspect_err(|_| lock(&self.inner).unsaved = true)
@@ -466,7 +468,7 @@ impl Link {
 }
 
 impl Inner {
-    /// Returns the state of the link as the board shows it.
+    /// Returns the state of the connection, for evaluation and display.
     fn link_state(&self) -> board::LinkState {
         let applied = self.applied.as_ref();
         let limitations = match &self.wanted {

@@ -24,7 +24,8 @@ const SEPARATOR: &str = "/";
 /// What was removed from the fleet file.
 struct Removal {
     targets: Vec<FleetTarget>,
-    /// The selectors that match only previously removed entries, and nothing in the current file.
+    /// The selectors that match nothing in the current fleet file, but do match entries that were
+    /// removed earlier.
     earlier: Vec<String>,
     /// The names of the agents, groups and receivers that were removed too.
     others: Vec<Name>,
@@ -73,8 +74,8 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     Ok(text)
 }
 
-/// Removes the entries that `selectors` match. The selectors in `has_data` need not match anything
-/// in the fleet.
+/// Removes the entries that `selectors` match. A selector that is listed in `has_data` is allowed
+/// to match nothing.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -94,8 +95,8 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // A target that is selected only through its group keeps the history that it has in
-            // other groups.
+            // If a target is selected only through its group, keep the data from the time that it
+            // spent in other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());

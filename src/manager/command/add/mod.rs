@@ -38,7 +38,7 @@ const TYPED_NAME_BYTES_MAX: usize = 200;
 const PROBLEMS_MAX: usize = 10;
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
-/// The number of heartbeat URLs per request, which is limited to keep requests small.
+/// The number of heartbeat URLs to ask for in one request. The limit keeps requests small.
 const URLS_PER_REQUEST: usize = 20;
 
 pub const ADD: Program = Program {
@@ -168,7 +168,7 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let text = words.join(if is_single_target { " " } else { "\n" });
     let mut rows = parse_service_list(&text);
     for row in &mut rows {
-        // A row pasted from a table is identified by its address rather than by its name.
+        // Identify a line that was pasted from a table by its address rather than by its name.
         row.is_named = !is_table_row(&row.text);
 
         let lacks_port = matches!(row.endpoint, Err(SkipReason::Unsupported(NO_PORT)));
@@ -183,7 +183,8 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     rows
 }
 
-/// Returns whether `text` has cell separators. Those inside a DNS address don't count.
+/// Returns whether `text` contains characters that separate table cells. Such characters don't
+/// count inside a DNS address.
 fn is_table_row(text: &str) -> bool {
     let before_dns = text.split_once("dns://").map_or(text, |(before, _)| before);
     before_dns.contains(['|', ';', ',', '\t'])
@@ -261,13 +262,13 @@ pub struct AddOutcome {
     added: Vec<String>,
     /// The number of input rows whose target was already in the fleet.
     existing: usize,
-    /// One message for each row that was skipped, with the reason.
+    /// One message for each input row that was skipped, with the reason.
     skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     invalid: usize,
-    /// The groups that have their own agents. Only set if targets were added outside these groups.
+    /// The groups that have their own agents. Empty unless targets were added outside these groups.
     sites: Vec<Name>,
-    /// The group of the new targets, if it has no agent while other groups have one.
+    /// The group of the new targets. Only set if that group has no agent, but other groups do.
     group_without_agent: Option<Name>,
     /// For each new target whose name could not be kept, the old and the new name.
     renamed: Vec<String>,
@@ -279,7 +280,7 @@ pub struct AddOutcome {
     stores_secret: bool,
     /// The names of the new ping targets.
     pinged: Vec<String>,
-    /// Whether a row was skipped only because it has no port.
+    /// Whether an input row was skipped only because it has no port.
     lacks_port: bool,
     /// The first new target that was written as `dns://HOST:PORT`, and so only checks a TCP port.
     dns_port: Option<FleetTarget>,
@@ -315,7 +316,7 @@ impl AddOutcome {
 }
 
 impl AddOutcome {
-    /// Returns `self` if no row was skipped, and otherwise an error that lists the reasons.
+    /// Returns `self` if no input row was skipped, and otherwise an error that lists the reasons.
     pub fn require_none_skipped(self) -> Result<AddOutcome> {
         fail_on_problems(self.skipped.clone())?;
         Ok(self)
@@ -408,8 +409,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Heartbeats and targets with credentials don't count here: without a group, they are assigned
-    // only to the manager rather than to all agents.
+    // Ignore heartbeats and targets with credentials. If they have no group, they are assigned only
+    // to the manager rather than to all agents.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -516,8 +517,8 @@ fn new_target(
     Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::at(name, address) }))
 }
 
-/// Returns the first of the `candidates` that no target has, or else the first candidate with a
-/// number appended. `next_numbers` remembers where the search for each name's number ended.
+/// Returns the first of the `candidates` that no target uses. If all are taken, returns the first
+/// one with a number appended. `next_numbers` remembers the next number to try for each name.
 fn unused_name(
     candidates: Vec<String>,
     index: &TargetIndex,

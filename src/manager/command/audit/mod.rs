@@ -55,8 +55,8 @@ pub struct Audit {
     /// last.
     pub agents: Vec<AgentAudit>,
     pub damage: Vec<DamagedLines>,
-    /// The paths of the run lists (each agent's list of its runs) that are missing or damaged.
-    /// Without them, earlier data loss can't be detected.
+    /// The paths of the missing or damaged files among those that list each agent's runs. Without
+    /// these files, earlier data loss can't be detected.
     pub unlisted: Vec<PathBuf>,
 }
 
@@ -113,8 +113,8 @@ pub fn run(data: &Path) -> Result<Audit> {
     Ok(audit)
 }
 
-/// Compares one agent's history files with the saved list of its runs and with the record ranges
-/// that it has `announced`, and adds the result to `audit`.
+/// Audits one agent, and adds the result to `audit`. The agent's history files are compared with
+/// the saved list of its runs, and with the record ranges that the agent has `announced`.
 fn audit_agent(
     data: &Path,
     name: Name,
@@ -122,8 +122,9 @@ fn audit_agent(
     announced: &[EpochRange],
     audit: &mut Audit,
 ) -> Result<()> {
-    // A running manager may append and delete records during the scan. To avoid reporting either as
-    // a loss, read where each run ends before the scan, and what was deleted after it.
+    // A running manager may append or delete records during the scan, and neither must be reported
+    // as a loss. The list of runs is therefore read twice. The copy from before the scan shows
+    // where each run ends, and the copy from after it shows which records were deleted.
     let list_path = run_log::path(data, id);
     let (runs_before, has_list) = Runs::read(&list_path)?;
     let mut scans = scan_history(&agent_state::history_dir(data, id))?;
@@ -203,8 +204,8 @@ impl EpochScan {
         Ok(scan)
     }
 
-    /// Compares the records found on disk with the saved description of the `run`, and with the
-    /// last sequence number that the agent has `announced`.
+    /// Compares the records found on disk with what was saved about the `run`, and with the last
+    /// sequence number that the agent has `announced`.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
         // Without a saved list of runs, assume that the retention policy deleted all records before
         // the oldest file.

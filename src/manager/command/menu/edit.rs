@@ -254,8 +254,8 @@ impl Menu<'_> {
         })
     }
 
-    /// Returns an agent that joined by invitation and is in `before` but not in `after`. Removing
-    /// such an agent deletes its key.
+    /// Returns an agent that joined by invitation and is in the fleet `before` but not in the fleet
+    /// `after`. Removing such an agent deletes its key.
     fn locked_out_agent(&self, before: &Fleet, after: &Fleet) -> Option<Name> {
         let agent = before.agents.iter().find(|agent| {
             invitations::key_file_of(&self.data, agent).is_some()
@@ -426,9 +426,10 @@ fn print_settings(console: &mut Console<'_>, settings: Vec<SettingRow>) -> io::R
     console.print_line("Type a number and the new value, or - for the default. Enter goes back.")
 }
 
-/// Changes the setting whose key or number is `words[0]` to the value in the remaining words.
+/// Changes a setting. `words[0]` is the setting's key or number, and the remaining words are the
+/// new value.
 ///
-/// If the value is missing, returns a follow-up question that completes `command`.
+/// If the value is missing, returns a follow-up question whose answer completes `command`.
 fn edit_setting(
     fleet: &mut Fleet,
     item: &Item,
@@ -501,7 +502,7 @@ fn with_effective_settings(fleet: &Fleet) -> Fleet {
     effective
 }
 
-/// Applies `update`, a key and a value, to an item if one is given, and returns the item's settings.
+/// Returns an item's settings. If `update` (a key and a value) is given, it is applied first.
 fn item_settings(
     fleet: &mut Fleet,
     item: &Item,
@@ -551,7 +552,7 @@ fn entry_settings<T: Entry>(
 
 /// Removes a target, an agent, an alert or a window, along with any references to it.
 fn remove_item(fleet: &mut Fleet, item: &Item) -> Result<()> {
-    // This fails if another process has already removed the item.
+    // Check that the item still exists, because another process may have removed it.
     item_settings(fleet, item, None)?;
     let name = &item.name;
     match item.kind {

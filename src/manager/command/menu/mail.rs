@@ -18,7 +18,8 @@ const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
 /// Maximum number of file names that are tried for a password.
 const FILE_NAMES_MAX: usize = 100;
 
-/// Creates a private file that holds the input. The output is `None` if the file already exists.
+/// Creates a file that only its owner can read, and writes the input to it. The output is `None` if
+/// the file already exists.
 pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
     FileOperation("@write-password", |path, password| {
         if files::exists(path) {
@@ -125,7 +126,7 @@ impl Menu<'_> {
         let fleet_path = self.fleet_path();
         let base = fleet_file::base_dir(&fleet_path);
         for number in 1..=FILE_NAMES_MAX {
-            // An existing file may belong to another receiver.
+            // Never reuse an existing file, because it may belong to another receiver.
             let suffix = if number == 1 { String::new() } else { format!("-{number}") };
             let path = dir.join(format!("{receiver}{suffix}.password"));
             if WRITE_PASSWORD.run(&base.join(&path), password.as_bytes())?.is_some() {

@@ -93,7 +93,8 @@ impl Menu<'_> {
         console.print_lines(summary.lines().chain(MAIN))
     }
 
-    /// Warns that monitoring stops with the menu, unless another process is doing the monitoring.
+    /// Warns that monitoring stops when the user leaves the menu, unless the manager runs in
+    /// another process.
     fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(path) = self.core.and_then(|core| core.fleet_path()) else { return Ok(()) };
         console.print_line(&format!(
@@ -182,7 +183,8 @@ impl Menu<'_> {
         self.adopt_local_agent(console, path)?;
         self.apply_saved(console, path)?;
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
-        // The live view would clear the screen before the user can copy a URL.
+        // Open the live view only if no URL was printed, because it would clear the screen before
+        // the user can copy one.
         if !self.print_heartbeat_urls(console, &targets)? {
             live::run(self.ask, console.lines, None);
         }
@@ -201,7 +203,7 @@ impl Menu<'_> {
         })
     }
 
-    /// If an agent that no manager uses is running on this host, adds it to the fleet in place of
+    /// If an agent is running on this host and no manager uses it, adds it to the fleet in place of
     /// the built-in agent.
     fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
         let agent = (self.ask)(&[control_client::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
@@ -221,7 +223,8 @@ impl Menu<'_> {
     }
 }
 
-/// Parses the answer to the file prompt, which is either a path or a target for the `default` file.
+/// Parses the user's answer when asked for a fleet file. The answer is either a path, or a target
+/// to add to the `default` file.
 ///
 /// Returns the path and the target, which is empty if the user typed a path.
 fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {

@@ -84,7 +84,7 @@ pub struct MatrixRow<'s> {
     pub since: Option<Wall>,
     /// One cell per location; `None` if that location doesn't probe the target.
     pub cells: Vec<Option<Cell>>,
-    /// The likely source of the problem, or empty if there is none.
+    /// A description of where the problem probably lies, or empty if there is no problem.
     pub fault: String,
 }
 
@@ -152,8 +152,8 @@ impl<'s> LocationMatrix<'s> {
         self
     }
 
-    /// Returns the column indices, starting with the columns whose combination of states is shared
-    /// by the fewest other columns.
+    /// Returns the column indices, most unusual column first. A column is unusual if few other
+    /// columns have the same states.
     fn columns_by_rarity(&self) -> Vec<usize> {
         let mut columns: Vec<usize> = (0..self.locations.len()).collect();
         let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
@@ -211,8 +211,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     })
 }
 
-/// Returns when the target entered its state. If only some agents reach the target, returns the
-/// earliest time at which one of the other agents saw it go down.
+/// Returns when the target entered its state. If some agents reach the target and others don't,
+/// returns when the first of those others saw it go down.
 fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
     down.filter_map(|row| row.since).min().or(target.since)
@@ -233,7 +233,7 @@ pub(crate) fn failure_label_for<'a>(kind: &CheckKind, why: FailureKind, text: &'
 /// Returns a short label for a failure: the HTTP status if its text reports one, and otherwise its
 /// kind. The label contains no other part of the text, so it may appear on a public page.
 fn short_reason(why: FailureKind, text: &str) -> &str {
-    // Scripts, which older agents use for HTTP, report `HOST:PORT returned 502 Bad Gateway`.
+    // Older agents check HTTP with a script, which reports `HOST:PORT returned 502 Bad Gateway`.
     let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
     let first_word = after_address.unwrap_or(text).split([' ', ',']).next().unwrap_or_default();
     let is_status = first_word.len() == 3 && first_word.bytes().all(|byte| byte.is_ascii_digit());

@@ -22,10 +22,10 @@ pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.
 const FRAME_LINES: usize = 6;
-/// Maximum number of lines for the agent problems and events at the bottom of the screen. Below
-/// this limit, they get an eighth of the height.
+/// Maximum number of lines for the agent problems and events at the bottom of the screen. Up to
+/// this limit, they get an eighth of the screen's height.
 const BOTTOM_MAX: usize = 10;
-/// Maximum number of targets from later pages that are listed by name only.
+/// Maximum number of targets that don't fit on the current page but are still listed by name.
 const OTHERS_MAX: usize = 40;
 
 /// An SGR escape sequence (ECMA-48) that sets the colour of a piece of text.
@@ -101,7 +101,8 @@ fn draw(
 
     let mut out = String::from("\x1b[H");
     for line in &lines {
-        // After a full line the cursor is still on the last column, so clearing would erase it.
+        // After a full line, the cursor is still on the last character, so clearing the rest of the
+        // line would erase that character.
         let is_full = draw_line(line, size.columns, colour, &mut out) == 0;
         out += if is_full { "\n" } else { "\x1b[K\n" };
     }
@@ -178,7 +179,8 @@ fn overflow_label(target: &TargetStatus<'_>) -> String {
     }
 }
 
-/// Builds up to `max_lines` lines: agent problems in at most half of them, then the newest events.
+/// Builds up to `max_lines` lines. Agent problems come first and take at most half of the lines,
+/// and the newest events fill the rest.
 fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
     let notes = agent_notes(snapshot, max_lines / 2);
     let mut lines: Vec<StyledLine> = notes.into_iter().map(|note| vec![(note, YELLOW)]).collect();

@@ -15,7 +15,7 @@ use crate::model::config::Fleet;
 /// network.
 const GUESSING_NAMES_MAX: usize = 3;
 
-/// Formats the complete output of `status`. The snapshot must contain every agent's view of every
+/// Formats the complete output of `status`. The snapshot must contain the per-agent status of every
 /// target.
 ///
 /// Unhealthy targets come last, so that they stay visible when the output scrolls.

@@ -11,11 +11,11 @@ use crate::manager::board::{Snapshot, TargetStatus};
 use crate::model::Name;
 use crate::model::config::Fleet;
 
-/// The site label for targets that are in no group and are probed by several agents. It is not a
-/// valid name, so it can't clash with one.
+/// The site label for targets that are in no group and are probed by several agents. The label is
+/// not a valid name, so it can't clash with a real site.
 const OTHERS: &str = "(others)";
 
-/// The number of a site's targets and agents, by condition.
+/// Counts of a site's targets and agents, by condition.
 #[derive(Default)]
 struct Site {
     up: u64,

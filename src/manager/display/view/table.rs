@@ -14,7 +14,7 @@ const GAP: usize = 2;
 const LOCATION_WIDTH: usize = 9;
 /// Minimum width reserved for the notes at the end of a line.
 const NOTES_RESERVED: usize = 12;
-/// The notes after a target are omitted unless more than this many terminal columns are free.
+/// A target's notes are shown only if more than this many terminal columns are free.
 const NOTE_MIN: usize = 3;
 /// Minimum terminal width for the address, latency and agent columns.
 const WIDE: usize = 100;
@@ -71,7 +71,8 @@ fn add_status_columns(
     }
 }
 
-/// Summarizes a target's certificate. A narrow terminal only shows those that need attention.
+/// Summarizes a target's certificate. On a narrow terminal, a certificate is only shown if it needs
+/// attention.
 fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Option<String> {
     if !is_wide && !target.cert_due {
         return None;

@@ -27,8 +27,8 @@ use crate::model::{DownWhen, Rules, Versioned, Wall};
 pub struct FleetTimelines {
     /// The timeline of each agent-target pair, as the agent measured it.
     pub measured: Vec<Timeline>,
-    /// The timeline of each agent-target pair without the failures that an uplink or dependency
-    /// outage explains, if there are any. Boxed because that is rare.
+    /// For each agent-target pair, the timeline without the failures that an uplink or dependency
+    /// outage explains, or `None` if there are no such failures. Boxed because it is rarely set.
     suppressed: Vec<Option<Box<Timeline>>>,
     /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,
@@ -81,8 +81,8 @@ impl FleetTimelines {
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Adds to a site's `context` the periods in which `agent` had anchors (targets that test its
-    /// uplink), and those in which all of them were down.
+    /// Adds two lists of periods to a site's `context`: when `agent` had targets that test its
+    /// uplink, and when all of those targets were down.
     pub(crate) fn add_anchors(
         &self,
         plan: &FleetLayout,
@@ -163,7 +163,8 @@ impl FleetTimelines {
         outages
     }
 
-    /// Returns the outages of `parent` during `era`, the period in which a target depended on it.
+    /// Returns the outages of `parent` during `era`, which is the period in which another target
+    /// depended on `parent`.
     fn parent_outages(&self, plan: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
         let rules = &plan.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
@@ -171,8 +172,8 @@ impl FleetTimelines {
     }
 
     /// Recomputes which of `agent`'s failures for a target are explained by outages of its uplink
-    /// or of the target's `parents`. Returns the time at which to repeat this even if nothing
-    /// changes.
+    /// or of the target's `parents`. Returns when this must be recomputed even if no new results
+    /// arrive.
     fn suppress(
         &mut self,
         row: RowNo,
@@ -215,8 +216,8 @@ pub fn take_due<N: Ord + Default>(
 /// Combines a target's per-agent timelines by quorum. An agent counts only while it is scheduled to
 /// probe the target.
 pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
-    // The target's state can change only when the rules change, or when an agent's view or schedule
-    // does.
+    // The target's state can change only when the rules change, or when one agent's state or
+    // schedule for the target changes.
     let mut times: Vec<Wall> = Vec::new();
     for row in rows {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));

@@ -61,10 +61,10 @@ pub struct FleetLayout {
     pub agents: Vec<AgentNo>,
     pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
-    /// For each agent, the rows of its current anchors: the targets that test its uplink.
+    /// For each agent, the agent-target pairs that currently test its uplink.
     pub anchors: Vec<Vec<RowNo>>,
-    /// For each agent, every period in which it had targets that test its uplink, with the rows of
-    /// those targets.
+    /// For each agent, every period in which it had targets that test its uplink, along with the
+    /// corresponding agent-target pairs.
     pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
     /// The targets in topological order: each comes after those that it depends on.
     pub order: Vec<TargetNo>,
@@ -90,7 +90,8 @@ pub struct TargetLayout {
 
 impl FleetLayout {
     /// Builds the layout for `rows`, which are `(target, agent)` pairs grouped by target. Each
-    /// target is a label in `catalogue`. Only the dependencies during `period` are included.
+    /// target is given by its unique name in `catalogue`. Only dependencies that applied during
+    /// `period` are included.
     pub fn new<'n>(
         fleet: &Fleet,
         catalogue: &Catalogue,
@@ -117,8 +118,8 @@ impl FleetLayout {
         plan
     }
 
-    /// Adds an agent to `target`, which must be either the last target added or a new one. The
-    /// target's group and host are taken as of time `at`.
+    /// Adds an agent to `target`, which must be either the last target added or a new one. Uses the
+    /// group and host that the target had at time `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.label) {

@@ -22,14 +22,14 @@ use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// The number of probe intervals without a result after which an agent's view of a target is stale.
+/// The number of probe intervals without a result after which a target is stale for that agent.
 const STALE_INTERVALS: u32 = 3;
 /// The minimum time without a result before a target is stale, so that targets with short intervals
 /// keep their state across a reconnect.
 const STALE_MIN: Duration = Duration::from_secs(2);
 
-/// If probing of a target restarts within this time after it stopped, the agent has only applied
-/// new settings.
+/// If probing of a target stops and restarts within this time, the agent is assumed to have merely
+/// applied new settings.
 const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The information that an agent's record carries about one target.
@@ -40,8 +40,8 @@ pub enum RowRecord {
     Result { answered_us: Option<u64>, packets: Option<Packets> },
     /// The agent could not determine whether the target is up.
     Unknown,
-    /// Probing started at this interval. If `resumed`, the agent has restarted and the target was
-    /// already scheduled before.
+    /// Probing started, with the given `interval` between probes. `resumed` means that the agent
+    /// has restarted and was already probing the target before.
     Began { interval: Duration, resumed: bool },
     /// The agent stopped probing the target.
     Ended,
@@ -61,9 +61,9 @@ pub struct RowTimeline {
     /// The state changes, including the last one before the window. The list is shared
     /// copy-on-write with the [`Timeline`]s built from it.
     changes: Arc<Vec<StateChange>>,
-    /// The start of the current scheduled period, or `None` if probing is not scheduled.
+    /// When the current period of scheduled probing began, or `None` if probing is not scheduled.
     scheduled_from: Option<Wall>,
-    /// The completed scheduled periods, clipped to the window.
+    /// The past periods in which probing was scheduled, clipped to the window.
     scheduled: Vec<Span>,
     /// A dirty flag, set on every change and cleared by the owner.
     pub changed: bool,
@@ -136,8 +136,8 @@ impl RowTimeline {
         self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
     }
 
-    /// Discards the changes after `at`. The state at that time remains decided only if it agrees
-    /// with the next result, whose outcome is `is_success`.
+    /// Discards the state changes after `at`. The state at that time is kept only if it agrees with
+    /// the next result, whose outcome is `is_success`.
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);
@@ -181,7 +181,7 @@ impl RowTimeline {
         self.open_schedule(at);
     }
 
-    /// Starts a scheduled period at `at`, unless one is already open.
+    /// Starts a period of scheduled probing at `at`, unless one is already open.
     fn open_schedule(&mut self, at: Wall) {
         if self.scheduled_from.is_none() {
             truncate_spans(&mut self.scheduled, at);
@@ -197,7 +197,7 @@ impl RowTimeline {
         self.changed = true;
     }
 
-    /// Ends the current scheduled period, if there is one.
+    /// Ends the current period of scheduled probing, if there is one.
     fn close_schedule(&mut self, end: Wall) {
         if let Some(from) = self.scheduled_from.take() {
             let from = from.max(self.window.from);
@@ -227,7 +227,7 @@ impl RowTimeline {
         self.last.is_some_and(|last| at.since(last) > stale_after(self.interval))
     }
 
-    /// Restores a state that was saved before a restart, which began at `since`.
+    /// Restores `state`, which began at `since` and was saved before a restart.
     ///
     /// An empty timeline starts in that state. A timeline that already starts in it is extended
     /// back to `since`. Any other timeline is left unchanged.

@@ -30,10 +30,11 @@ pub(crate) use records::SiteRecords;
 
 /// The end of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
-/// The minimum length of a disconnection or a pause that counts as an outage without further
-/// evidence. A shorter outage that directly adjoins a longer one is merged into it.
+/// The minimum length at which a disconnection or a pause counts as an outage without further
+/// evidence. An outage shorter than this is merged into a longer one that it directly adjoins.
 pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
-/// The minimum gap between two runs that counts as an outage. A shorter gap is an ordinary restart.
+/// The minimum gap between two runs of an agent that counts as an outage. A shorter gap is an
+/// ordinary restart.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
 
 words! {
@@ -111,13 +112,15 @@ pub(crate) fn describe_evidence(evidence: PathEvidence) -> &'static str {
 /// A period in which the manager had no connection to an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Absence {
-    /// The period up to the reconnection, or to [`ONGOING`].
+    /// The period of the disconnection. It ends at the reconnection, or at [`ONGOING`] if there has
+    /// been none.
     pub span: Span,
     /// Whether the agent was connected before this period. If not, the period begins when the
     /// manager started.
     pub follows_contact: bool,
-    /// Whether the disconnection is attributed to the site by elimination: the manager was
-    /// reachable, and the agent's records show neither a cause nor a working internet connection.
+    /// Whether the disconnection is blamed on the site for lack of another explanation. This is the
+    /// case if the manager was reachable, and the agent's records show neither a cause nor a
+    /// working internet connection.
     pub is_unexplained: bool,
 }
 
@@ -144,7 +147,8 @@ impl SiteContext {
     }
 }
 
-/// The availability of a site over time. The state is unknown outside of both lists.
+/// The availability of a site over time. The site's state is unknown at times that neither
+/// `running` nor `outages` covers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SiteTimeline {
     /// The periods in which the agent is known to have run, sorted and disjoint.
@@ -159,8 +163,8 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // While the agent has targets that test its uplink, they override the outages that it
-        // inferred, but not those that it measured.
+        // While the agent has targets that test its uplink, ignore the outages that it merely
+        // inferred, because those targets are better evidence. Keep the outages that it measured.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));

@@ -28,7 +28,7 @@ pub(crate) struct SiteRecords {
     /// The runs, in the order in which their first records arrived.
     runs: Vec<Run>,
     /// The finished outages of the LAN and the internet connection, and the periods in which the
-    /// running agent was paused.
+    /// agent's process was paused.
     outages: Vec<SiteOutage>,
     /// The periods whose records were lost.
     lost: Vec<Span>,
@@ -47,8 +47,8 @@ struct Run {
     has_results: bool,
     /// The host's boot ID, which is empty on systems without one, and the time of the boot.
     boot: Option<(String, Wall)>,
-    /// The schedule that this run inherited from the previous run, or `None` if the previous run
-    /// was idle.
+    /// The probe schedule that this run of the agent took over from the previous run, or `None` if
+    /// the previous run probed nothing.
     resumed: Option<Schedule>,
     /// The number of records that were lost after `last`.
     lost_count: u64,
@@ -57,7 +57,7 @@ struct Run {
     line: Option<SiteOutage>,
 }
 
-/// The shortest interval among an agent's targets, and the number of targets that have it.
+/// The shortest probe interval among an agent's targets, and the number of targets that use it.
 #[derive(Debug, Clone, Copy)]
 struct Schedule {
     interval: Duration,
@@ -74,7 +74,7 @@ struct ExcusedPeriod {
 }
 
 impl SiteRecords {
-    /// Adds a run that ended at `last`, before the period whose records are read.
+    /// Adds a run of the agent that ended at `last`, before the start of the period being read.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
@@ -83,8 +83,8 @@ impl SiteRecords {
     pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         if let Body::Gap { .. } = record.body {
-            // A marker for lost records may be written long after they were created, so its
-            // timestamp is ignored.
+            // Ignore the timestamp of a marker for lost records, because it may have been written
+            // long after those records.
             if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
                 let lost_count = &mut self.runs[index].lost_count;
                 *lost_count = lost_count.saturating_add(record.span().count());
@@ -133,8 +133,8 @@ impl SiteRecords {
         }
     }
 
-    /// Records that a failure at `at` did not count against its target, which is probed every
-    /// `interval`, because the agent's network seemed to be down.
+    /// Records a failure at `at` that did not count against its target because the agent's network
+    /// seemed to be down. The target is probed every `interval`.
     pub fn excuse(&mut self, at: Wall, interval: Duration) {
         match self.excused.last_mut() {
             // Allow some slack, because an unresponsive target is not probed at exactly its
@@ -183,7 +183,7 @@ fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
 
 impl Run {
     fn apply_clock(&mut self, boot: &str, up_ms: u64, at: Wall) {
-        // Earlier timestamps may have been taken from a clock that was wrong.
+        // Overwrite the run's last timestamp, because the clock may have been wrong until now.
         self.last = at;
         if self.boot.is_none() {
             if self.has_start {
@@ -232,8 +232,8 @@ impl Run {
         if !next.has_start {
             return None;
         }
-        // If the manager was connected up to the end of the run, its last contact is the best
-        // evidence.
+        // If the manager was connected to the agent until the run ended, the last contact is the
+        // best estimate of that end.
         let absences = &context.absences;
         let index = absences.partition_point(|absence| absence.span.from < next.first);
         if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
@@ -244,7 +244,7 @@ impl Run {
             }
         }
 
-        // Otherwise the run had stopped by the time that its next probe was due.
+        // Otherwise, assume that the agent had stopped by the time its next probe was due.
         let Schedule { interval, targets } = next.resumed?;
         let spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
@@ -268,8 +268,8 @@ impl Run {
         let (boot, booted_at) = next.boot.as_ref().filter(|(id, _)| !id.is_empty())?;
         let has_rebooted = match &self.boot {
             Some((previous_boot, _)) => previous_boot != boot,
-            // This run's start record was deleted or not read, but the boot time also reveals a
-            // reboot.
+            // The record of this run's start was deleted or not read. Instead, infer a reboot if
+            // the host booted after the run's last record.
             None => *booted_at >= self.last,
         };
         has_rebooted.then_some(*booted_at)
@@ -345,8 +345,9 @@ pub(super) fn run_timeline(
     SiteTimeline { running: Spans::new(running).into(), outages }
 }
 
-/// Returns the time from the end of a run, during which `fault` was still ongoing, until the next
-/// run detected the same fault. Returns `None` if it did not do so promptly.
+/// Returns the period that connects a `fault`, which was still ongoing when the agent stopped, to
+/// its detection by the agent's next run. Returns `None` if the next run did not promptly detect
+/// the same fault.
 fn bridge_restart(fault: &SiteOutage, outages: &[SiteOutage]) -> Option<SiteOutage> {
     let resumed = outages.iter().find(|next| {
         next.cause == fault.cause

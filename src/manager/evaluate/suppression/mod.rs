@@ -95,17 +95,19 @@ pub fn suppressed(
             continue;
         }
 
-        // Between or after outages of the uplink or a dependency, failures must last this long to
-        // be an outage on their own.
+        // Failures between or after outages of the uplink or a dependency must last this long to
+        // count as a separate outage.
         let Rules { interval, down_after, .. } = rules.at(period.from);
         let min_outage = interval.saturating_mul(*down_after);
 
-        // The end of the last uplink or dependency outage that explains part of this outage.
+        // The end of the last uplink or dependency outage that explains part of the target's
+        // outage.
         let mut cause_end: Option<Wall> = None;
         let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
-            // If the outage started after the last successful probe of the uplink or dependency,
-            // that was probably already down and merely detected later.
+            // If the target's outage started after the last successful probe of the uplink or
+            // dependency, the uplink or dependency was probably already down, and its failure was
+            // merely detected later.
             let started_with_cause = cause_end.is_none() && *last_answer < period.from;
             let from = if started_with_cause { period.from } else { span.from.max(period.from) };
             if from >= period.until || from > now {

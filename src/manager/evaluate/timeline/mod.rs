@@ -116,7 +116,9 @@ impl Timeline {
 
     /// Returns when the target started flapping, or `None` if it is not flapping at `now`.
     ///
-    /// Flapping ends once the state has been stable for as long as the latest transitions took.
+    /// The longer the flapping took, the longer the target must be stable for it to end. For
+    /// example, if the last `FLAP_TRANSITIONS` switches between up and down spanned two minutes,
+    /// flapping ends two minutes after the last one.
     pub fn flapping(&self, now: Wall) -> Option<Wall> {
         if self.changes.len() < FLAP_TRANSITIONS {
             return None;

@@ -52,8 +52,8 @@ impl<K, T> Waiting<K, T> {
     }
 }
 
-/// The known state of the network for addresses up to a certain distance (address scope) from the
-/// agent.
+/// What is known about the agent's connectivity to one address scope, such as the LAN or the
+/// internet.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
     /// The start of the latest probe that was answered by a host in this address scope or a more
@@ -65,7 +65,7 @@ struct Route {
     doubted_until: Mono,
 }
 
-/// The known state of a host's network.
+/// What is known about the state of the agent's network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NetworkState {
     /// When the network failed, if it is down.
@@ -85,7 +85,7 @@ pub struct Network<K, T> {
     waiting: Vec<Waiting<K, T>>,
     /// The targets whose failures are known not to be caused by the network.
     known_silent: HashSet<K>,
-    /// The number of changes to the held results so far.
+    /// The number of times that the list of held-back results has changed.
     pub changes: u64,
 }
 
@@ -151,9 +151,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Decides whether the network caused the held failures, if no host is left that could respond.
-    /// `may_answer` returns whether such a host exists in a given address scope or a more distant
-    /// one.
+    /// Once no host is left that could still respond, decides whether the network caused the
+    /// held-back failures. `may_answer` returns whether such a host exists in a given address scope
+    /// or a more distant one.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;

@@ -17,8 +17,8 @@ use crate::model::maintenance::{Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
 
-/// How long after the end of a period the result of a probe that started within it may still be
-/// stored.
+/// The maximum delay between the end of a period and the storing of results from probes that
+/// started within it.
 const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
@@ -30,7 +30,7 @@ pub(super) struct PendingAgent {
     pub delivered_until: Option<Wall>,
 }
 
-/// A period in which one agent saw a target down while the target counted as up.
+/// A period in which one agent saw a target down while the target's overall state was up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PartialOutage {
     pub target: Name,
@@ -60,7 +60,7 @@ pub(super) struct MaintenanceEntry {
 pub(super) struct Accountant<'w> {
     past: &'w HistoryWindow<ProbeCounts>,
     part: &'w Selection,
-    /// The timeline of each agent's site.
+    /// The availability timeline of each agent's site.
     sites: BTreeMap<&'w Name, SiteTimeline>,
 }
 
@@ -79,7 +79,8 @@ impl<'w> Accountant<'w> {
         Accountant { past, part, sites }
     }
 
-    /// Classifies the time for which a target `existed` as up, down, excluded or unobserved.
+    /// Classifies each moment of the periods in which a target `existed` as up, down, excluded or
+    /// unobserved.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
         let excluded = &self.past.scope.targets[target].excluded;
         Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
@@ -128,8 +129,8 @@ impl<'w> Accountant<'w> {
         entries
     }
 
-    /// Returns the comment of the window that covers a target during `span`. The catalogue has no
-    /// comments, so the window must still be in the fleet file.
+    /// Returns the comment of the maintenance window that covers a target during `span`. Comments
+    /// of past configurations aren't stored, so the window must still be in the fleet file.
     fn comment(&self, target: &TargetReport, span: Span, exclude: bool) -> Option<String> {
         let fleet = &self.past.fleet;
         let window = fleet.maintenance.iter().find(|window| {
@@ -171,8 +172,8 @@ impl<'w> Accountant<'w> {
                 Some(State::Unknown),
             ),
         ]);
-        // Allow a margin, because a target's gap lasts from one probe to the next and so exceeds
-        // the site's outage.
+        // Allow a margin, because the gap in a target's results lasts from one probe to the next,
+        // and so is longer than the site's outage.
         let margin = self.margin(target);
         for (cause, periods) in &known {
             explanations.push(explanation(*cause, widened(periods, margin), None));
@@ -193,7 +194,8 @@ impl<'w> Accountant<'w> {
         stale_after(interval.unwrap_or_default())
     }
 
-    /// Returns the outages with one of `causes` at the sites that were probing the target.
+    /// Returns the outages at the sites that were probing the target, if their cause is among
+    /// `causes`.
     fn site_outages(&self, target: &Name, causes: &[SiteCause]) -> Spans {
         let mut periods = Vec::new();
         for agent in self.past.agents_of(target) {
@@ -218,7 +220,7 @@ impl<'w> Accountant<'w> {
         Spans::new(assigned).without(&Spans::new(running))
     }
 
-    /// Returns the periods whose records the manager has deleted, or an agent has lost.
+    /// Returns the periods whose records were deleted by the manager or lost by an agent.
     fn missing_history(&self, target: &Name) -> Spans {
         let mut periods = Vec::new();
         for agent in self.past.agents_of(target) {
@@ -228,7 +230,7 @@ impl<'w> Accountant<'w> {
         Spans::new(periods)
     }
 
-    /// Returns the period whose results one of the target's agents has yet to deliver.
+    /// Returns the period for which one of the target's agents has not delivered its results yet.
     fn undelivered(&self, target: &Name) -> Spans {
         let pending = self.pending_agents(target);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
@@ -319,10 +321,12 @@ impl<'w> Accountant<'w> {
     }
 }
 
-/// Returns the part of a maintenance period to list, given the periods that were entered `earlier`.
+/// Returns the part of a maintenance period that the report should list, given the periods that
+/// were added to the fleet file `earlier`.
 ///
-/// Editing a window, for example to rename one of its targets, enters it again. If it adds nothing
-/// to the time before that edit, that time is not listed a second time as entered afterwards.
+/// Editing a window, for example to rename one of its targets, makes it look newly added. If
+/// earlier periods already cover all of its time before the edit, that time is left out, so that it
+/// isn't listed again as added retroactively.
 fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
     let Some(past) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
         return Some(period.span);

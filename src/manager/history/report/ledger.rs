@@ -63,7 +63,8 @@ pub(super) enum TimeUse {
 pub(super) struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
-    /// The only state that the cause explains, or `None` if it explains both stale and unknown.
+    /// The only state that this cause can explain, or `None` if it can explain both the stale and
+    /// the unknown state.
     pub state: Option<State>,
 }
 
@@ -94,7 +95,8 @@ impl TimeTotals {
 pub(super) struct Ledger(Vec<(Span, TimeUse)>);
 
 impl Ledger {
-    /// Classifies the time for which a target `existed` according to its state `changes`.
+    /// Classifies the periods in which a target `existed`, based on the state `changes` in its
+    /// timeline.
     pub fn new(
         existed: &Spans,
         excluded: &Spans,

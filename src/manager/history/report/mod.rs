@@ -68,7 +68,7 @@ pub struct ProbeCounts {
     pub estimated: u64,
     /// The latencies of successful probes.
     pub latencies: Histogram,
-    /// The number of successful results that have no latency, as those of heartbeats.
+    /// The number of successful results that have no latency, such as those of heartbeats.
     untimed: u64,
     /// The share of connections that needed a retransmission.
     pub loss: Ratio,
@@ -137,7 +137,8 @@ pub struct TargetReport {
     pub(crate) label: Name,
     /// Whether the target has been removed from the fleet.
     pub(crate) removed: bool,
-    /// When the target existed within the report's window and groups.
+    /// The periods within the report's window in which the target existed and belonged to the
+    /// selected groups.
     pub(crate) existed: Spans,
     /// The time in `existed`, classified as up, down, excluded or unobserved.
     ledger: Ledger,
@@ -170,12 +171,12 @@ pub struct Report {
     pub deleted: Vec<(Name, Wall)>,
     /// The failures that only some of a target's agents saw, oldest first.
     partial_outages: Vec<PartialOutage>,
-    /// The maintenance, oldest first.
+    /// The occurrences of maintenance windows, oldest first.
     maintenance: Vec<MaintenanceEntry>,
     /// Whether any agent may still deliver results for the period.
     has_missing_results: bool,
-    /// The agents that may still deliver results and that the report's reader may know about,
-    /// sorted by name.
+    /// The agents that may still deliver results, sorted by name. Agents that are hidden from the
+    /// report's reader are omitted.
     pending: Vec<PendingAgent>,
 }
 
@@ -217,7 +218,8 @@ pub(crate) fn build(
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
     let mut sites = past.sites(window, part, evaluated_at);
     sites.retain(|site| {
-        // An agent that is in a group now may have been at another customer's site then.
+        // An agent that is in a group now may have been at another customer's site during the
+        // report's period.
         let is_selected = if part.has_only_groups() {
             catalogue.was_member(part, &site.name, window)
         } else {
@@ -261,8 +263,8 @@ impl Report {
         }
     }
 
-    /// Removes what a group's page hides: agents and their sites, error messages, certificates, and
-    /// the operator's comments.
+    /// Removes the details that are hidden from a group's viewers: agents and their sites, error
+    /// messages, certificates, and the operator's comments.
     pub(crate) fn without_private_details(mut self) -> Report {
         for target in &mut self.targets {
             target.agents.clear();
@@ -323,7 +325,8 @@ fn target_report(
 
     let end = existed.iter().next_back().unwrap_or(last_selected).until;
     let group = target.group_at(end.before(Duration::from_millis(1)));
-    // A group must not learn what a target is called after it has moved to another group.
+    // A group's report must not reveal the name that a target was given after it moved to another
+    // group.
     let name = if part.has_only_groups() { target.name_in(group) } else { target.name() };
     let (all, mut agents) = statistics(past, label, part);
     agents.retain(|(agent, _)| {
@@ -416,15 +419,15 @@ fn add_to_groups(
     }
 }
 
-/// Adds a suffix to any name that several targets have had. The target whose label (its unique name
-/// in the catalogue) equals that name keeps it unchanged.
+/// If several targets have had the same name, adds a suffix to tell them apart. The one whose
+/// unique name in the catalogue equals the shared name gets no suffix.
 fn make_names_unique(targets: &mut [TargetReport]) {
     let keeping = targets.iter().filter(|target| target.name == target.label);
     let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
     for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
         if taken.contains(&target.name) {
-            // Prefer the target's unique label, because it also selects this target on the command
-            // line.
+            // Prefer the target's unique name in the catalogue, because that name also selects the
+            // target on the command line.
             let is_label_usable =
                 target.label.as_str().starts_with(&format!("{}.former", target.name))
                     && !taken.contains(&target.label);

@@ -33,7 +33,7 @@ pub(crate) struct ReportRequest {
     pub month: Option<Month>,
     pub now: Wall,
     pub zone: Zone,
-    /// The name in the heading. It may be any text from the fleet file.
+    /// The customer's name, for the heading. It may be any text from the fleet file.
     pub customer: Option<String>,
     pub unobserved: UnobservedRule,
 }
@@ -61,8 +61,8 @@ impl ReportRequest {
         Ok(ReportRequest { month: Some(month), ..ReportRequest::new(period, now, zone.clone()) })
     }
 
-    /// Sets the customer's name to the title of the single group that `patterns` select, or
-    /// otherwise to the title of the page.
+    /// Sets the customer's name. If `patterns` select a single group, this is the group's title,
+    /// and otherwise it is the title of the status page.
     pub fn for_customer(self, fleet: &Fleet, patterns: &[Pattern]) -> ReportRequest {
         // A report on the past can select a group that is no longer in the fleet.
         let named: Option<Name> = match patterns {

@@ -225,8 +225,8 @@ impl Report {
         following_table(["PACKET LOSS", "SITE", "COUNT", "PART"], rows)
     }
 
-    /// Lists per-agent uptime for the targets whose downtime from some agent noticeably exceeds
-    /// their overall downtime.
+    /// Lists per-agent uptime for each target that some agent saw down for noticeably longer than
+    /// the target's overall downtime.
     fn partly_up_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {

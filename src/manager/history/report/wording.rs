@@ -153,7 +153,8 @@ impl Report {
         self.list_targets(entry.targets.iter().map(Name::as_str))
     }
 
-    /// Describes when a window was added, or returns `None` if it was added before it began.
+    /// Describes when a maintenance window was added retroactively, or returns `None` if it was
+    /// added before it began.
     pub(super) fn describe_late_entry(&self, entry: &MaintenanceEntry) -> Option<String> {
         let entered = self.local(entry.entered_afterwards?);
         Some(format!("entered afterwards, on {}", entered.date_and_minute()))

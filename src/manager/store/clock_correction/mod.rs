@@ -43,8 +43,8 @@ const CLOCK_SETS_MAX: usize = 4096;
 /// The placeholder `seq` for a boot whose time is known from a keepalive, but whose `clock` record
 /// has not arrived yet. This value is stored on disk.
 const AWAITED: u64 = u64::MAX;
-/// Clocks are assumed to drift by at most one part in this many. This bounds how far delayed
-/// keepalives can move a boot time.
+/// Clocks are assumed to drift by at most 1/N, where N is this value. This limits how far a delayed
+/// keepalive can shift the estimated boot time.
 const MAX_DRIFT_DIVISOR: i64 = 3_000;
 
 /// How far the agent's clock was ahead of the manager's, from record `seq` on.
@@ -60,8 +60,8 @@ struct Offset {
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
-    /// Whether the boot time is a guess that places the boot's records directly before the next
-    /// boot, for lack of better evidence.
+    /// Whether the boot time is only a guess. For lack of better evidence, the guess assumes that
+    /// this boot's last record came directly before the next boot.
     is_estimate: bool,
 }
 
@@ -69,7 +69,7 @@ struct BootTime {
 #[derive(Debug, Default)]
 pub struct Clocks {
     runs: BTreeMap<Epoch, Vec<Offset>>,
-    /// The offset of runs that are not in `runs`.
+    /// The clock offset for runs of the agent that are not in `runs`.
     default_ahead_ms: i64,
 }
 
@@ -165,7 +165,8 @@ impl ClockSetting {
 impl AgentState {
     /// Records the agent's id and estimates its clock offset from its `hello`.
     ///
-    /// The agent read `at` from its clock at some point `between` two readings of the manager's.
+    /// `at` is a reading of the agent's clock. It was taken at some point between the two readings
+    /// of the manager's clock in `between`.
     pub fn record_hello(&mut self, id: Id, at: Wall, between: [Wall; 2]) {
         if self.id.replace(id) != Some(id) {
             self.announced_epochs.clear();
@@ -230,7 +231,8 @@ impl AgentState {
         Some(HostUptime { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
     }
 
-    /// Returns how far a keepalive moves the boot time from `previous_ms`.
+    /// Returns how far to shift the estimated boot time from `previous_ms`, based on a new
+    /// keepalive.
     ///
     /// A delayed keepalive makes the boot appear later, so a forward shift is limited to plausible
     /// drift. If both wall clocks agree, however, there was no delay. The host was suspended, its
@@ -258,8 +260,9 @@ impl AgentState {
         }
     }
 
-    /// Stores the clock offset from a keepalive if it is the first for its boot, or implies a
-    /// different boot time. A changed boot time applies from record `next_seq` on.
+    /// Stores the clock offset measured from a keepalive, if it is the first measurement since the
+    /// host booted or if it implies a different boot time. A changed boot time applies from record
+    /// `next_seq` on.
     fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
         match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
@@ -277,14 +280,16 @@ impl AgentState {
         }
     }
 
-    /// Exempts all measurements so far from later steps of the manager's clock.
+    /// Marks all clock offsets measured so far as final, so that later steps of the manager's clock
+    /// don't change them.
     fn settle(&mut self) {
         for set in &mut self.clock_sets {
             set.is_settled = set.ahead_ms.map(|_| true);
         }
     }
 
-    /// Returns the time of `boot` according to the latest keepalive from that boot.
+    /// Returns when `boot` took place, according to the latest keepalive that the agent sent during
+    /// it.
     fn booted_ms(&self, boot: &str) -> Option<i64> {
         if let Some((_, booted_ms)) = self.boots.iter().rfind(|(name, _)| name == boot) {
             return Some(*booted_ms);
@@ -355,13 +360,15 @@ impl AgentState {
 
     /// Adds an entry for a `clock` record.
     fn record_clock_step(&mut self, epoch: Epoch, record: &Record, boot: String, up_ms: u64) {
-        // A run begins with a `start` and a `clock` record, and the entry covers both.
+        // Every run begins with a `start` record and a `clock` record. Make the entry apply to
+        // both.
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // While its disk is failing, the manager can't detect that an agent was restored from a
-        // snapshot, so this record may already have arrived under the previous epoch. Remove that
-        // entry, because it doesn't apply to that epoch's stored records.
+        // While the manager's disk is failing, the manager can't detect that an agent was restored
+        // from a snapshot, so this record may already have arrived under the previous epoch. Remove
+        // the entry that was created then, because it doesn't apply to the previous epoch's stored
+        // records.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -376,15 +383,15 @@ impl AgentState {
             return;
         }
 
-        // A step after the latest keepalive changes the current offset.
+        // If the agent's clock was stepped after the latest keepalive, update the current offset.
         if let Some((latest_boot, booted_ms)) = self.boots.last() {
             if *latest_boot == boot && self.compared_up_ms <= Some(up_ms) {
                 self.clock_offset_ms = Some(base_ms.saturating_sub(*booted_ms));
             }
         }
         if self.clock_sets.is_empty() {
-            // Earlier runs have no entry, so freeze their offset to keep it from changing with the
-            // current one.
+            // Earlier runs have no clock entry. Fix their offset now, so that it doesn't change
+            // along with the current offset.
             self.otherwise_ms.get_or_insert(0);
         }
 
@@ -421,10 +428,10 @@ impl AgentState {
         self.announced_epochs.iter().position(|range| range.epoch == epoch)
     }
 
-    /// Computes the offset of every entry, in record order.
+    /// Computes the clock offset of every entry, in record order.
     ///
-    /// A boot is dated by keepalives if there were any, and otherwise relative to the next boot.
-    /// For that reason, the boots are processed from newest to oldest.
+    /// The time of a boot comes from keepalives if there were any, and is otherwise estimated from
+    /// the next boot. For that reason, the boots are processed from newest to oldest.
     fn offsets(&self) -> impl Iterator<Item = (Epoch, Offset)> {
         let mut by_boot = Vec::new();
         // The time of the next boot's first record, on the manager's clock.
@@ -470,7 +477,8 @@ impl AgentState {
         offsets
     }
 
-    /// Returns the time of a boot during which the agent never connected.
+    /// Estimates when the host booted, if the agent never connected between that boot and the next
+    /// one.
     ///
     /// The agent's clock is first assumed to be right, and then to have its latest known offset. An
     /// assumption is accepted if it puts the boot's records between the `earlier` boots and
@@ -523,7 +531,8 @@ impl AgentState {
     }
 }
 
-/// Returns the boot id, or the epoch on systems without one. Each run then counts as its own boot.
+/// Returns the boot id. On systems without one, returns the epoch instead, so that each run of the
+/// agent counts as a separate boot.
 fn boot_name(boot: &str, epoch: Epoch) -> String {
     if boot.is_empty() { epoch.to_string() } else { boot.to_string() }
 }

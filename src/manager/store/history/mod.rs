@@ -28,8 +28,8 @@ pub use crate::compat::in_manager_store_history::*;
 
 /// Maximum size of a segment.
 pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// Maximum number of runs in a history, because each one slows down opening. Beyond this limit,
-/// every new segment evicts the oldest one.
+/// Maximum number of agent runs in a history, because each run makes the history slower to open.
+/// Beyond this limit, the oldest segment is deleted whenever a new one is started.
 const RUNS_MAX: usize = if cfg!(test) { 400 } else { 10_000 };
 /// The file that contains the name of the history's agent.
 const NAME_FILE: &str = "agent";
@@ -52,7 +52,8 @@ pub struct History {
     /// Whether any of the writer's records came from the agent, as opposed to markers for lost
     /// records, which the manager writes itself.
     has_received: bool,
-    /// The durable positions that have not been acknowledged yet.
+    /// The positions of records that are safely on disk, but have not been acknowledged to the
+    /// agent yet.
     durable: Vec<(Epoch, u64)>,
 }
 
@@ -68,8 +69,8 @@ pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
     files::load_json(&dir.join(FORMER_NAMES_FILE)).ok().flatten().unwrap_or_default()
 }
 
-/// Records the agent's name. The former name is kept, because past assignments of targets refer to
-/// it.
+/// Saves the agent's name. Its former name is kept too, because past target assignments refer to
+/// that name.
 fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     match read_agent_name(dir) {
         Some(known) if known == *name => return Ok(()),
@@ -154,8 +155,8 @@ impl History {
         }
     }
 
-    /// Returns the header for a new segment of `epoch`. The segment starts after the last record
-    /// that is stored or that retention has deleted.
+    /// Returns the header for a new segment of `epoch`. The segment starts after the epoch's last
+    /// record, whether that is still stored or was deleted by the retention policy.
     fn tail(&self, epoch: Epoch) -> SegmentHeader {
         let run = self.runs.get(epoch);
         let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
@@ -185,8 +186,8 @@ impl History {
         Ok(self.cursor(epoch))
     }
 
-    /// Returns the checksum of a record, or of the gap or summary that covers it. Returns `None` if
-    /// the record is gone.
+    /// Returns the checksum of a record, or of the gap marker or summary that has replaced it.
+    /// Returns `None` if the record is gone.
     pub fn checksum(&self, epoch: Epoch, seq: u64) -> Option<String> {
         self.index.locate(epoch, seq)?.checksum(seq).ok()?
     }
@@ -197,7 +198,7 @@ impl History {
         // If the epoch already has records, its start is known.
         if self.cursor(epoch) == 0 && after > 0 {
             self.runs.record_deletion(&SegmentHeader { last: after, ..self.tail(epoch) });
-            // Save now, so that the earlier numbers never appear to be lost.
+            // Save now, so that the sequence numbers up to `after` never look like lost records.
             self.save_runs()?;
         }
         Ok(())
@@ -283,8 +284,7 @@ impl History {
         };
         writer.segment_bytes_max = self.segment_bytes;
         if writer.begins_segment() {
-            // After a restart, only the newest segment is synced, so older ones must be durable
-            // already.
+            // Sync the old segment now, because after a restart only the newest segment is synced.
             writer.sync()?;
         }
         let written = writer.write()?;
@@ -351,8 +351,8 @@ impl History {
         self.index.bytes()
     }
 
-    /// Returns the next segment to compact, and the ranges in it that no summary may cross. Returns
-    /// `None` once summaries make up half of the history.
+    /// Returns the next segment to compact, and the record ranges whose boundaries a summary must
+    /// not cross. Returns `None` once summaries make up half of the history.
     pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
@@ -361,13 +361,15 @@ impl History {
         }
 
         let mut boundaries = self.index.edges_in(segment);
-        // Keep the last record, because an agent that still has the run compares its checksum.
+        // Don't summarize the last record, because an agent that still holds this run verifies that
+        // record's checksum.
         boundaries
             .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
     }
 
-    /// Replaces a segment with its summary `text`. With `None`, only marks it as compacted.
+    /// Replaces a segment's content with the summarized `text`. If `text` is `None`, only marks the
+    /// segment as compacted.
     pub fn compact(&mut self, segment: &Segment, text: Option<&str>) -> Result<()> {
         if let Some(text) = text {
             shrink(&segment.path, text)?;

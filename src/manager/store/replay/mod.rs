@@ -31,8 +31,8 @@ pub use crate::compat::in_manager_store_replay::*;
 const BATCH_RECORDS: usize = 512;
 /// Maximum number of batches that wait for the consumer.
 const BATCHES_AHEAD: usize = 8;
-/// How much later than the start of the next segment a record's timestamp may be. Probes take time,
-/// and small clock offsets are not corrected.
+/// The maximum amount by which a record's timestamp may exceed the start time of the next segment.
+/// This can happen because probes take time, and small clock offsets are not corrected.
 const SLACK: Duration = Duration::from_secs(600);
 
 /// Calls `each` once for every record of the history in `dir`, in order.
@@ -48,8 +48,8 @@ pub fn replay(
     replay_period(dir, clocks, Span { from: since, ..Span::ALL }, each)
 }
 
-/// Like [`replay`], but also skips the segments after `period`, except for the first of them. That
-/// one shows how a gap at the end of the period ended.
+/// Like [`replay`], but also skips the segments after `period`. The first of these is still read,
+/// because it shows when a gap at the end of the period ended.
 pub(crate) fn replay_period(
     dir: &Path,
     clocks: &Clocks,
@@ -141,14 +141,14 @@ fn lines_within(
     Ok(())
 }
 
-/// Returns how many of `segments` must be read to see all records before `until`, and one segment of
-/// later records.
+/// Returns how many of `segments` to read in order to get all records before `until`, plus one
+/// segment of later records.
 fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wall) -> usize {
     if until == Span::ALL.until {
         return segments.len();
     }
-    // A segment counts as later only if both its first and last records are later, because a clock
-    // may have been set back.
+    // Count a segment as being after `until` only if both its first and its last record are,
+    // because the clock may have been set back.
     let later = segments.iter().rev().take_while(|segment| {
         let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
         times.iter().all(|at| *at > Some(until.after(SLACK)))
@@ -216,7 +216,8 @@ pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Opti
 /// Returns the corrected time of a segment's last record, or `None` if that is unknown.
 fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
-    // A marker for lost records may have been written long after they were created.
+    // Ignore the timestamp of a marker for lost records, because it may have been written long
+    // after those records.
     if matches!(record.body, Body::Gap { .. }) {
         return None;
     }
@@ -248,7 +249,8 @@ pub fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
 
 /// Returns the last sequence number in the given segments of one epoch.
 pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
-    // After a failed sync, the previous segment can reach further than the newest one.
+    // Check the last two segments. After a failed sync, the previous segment can have later records
+    // than the newest one.
     let from = segments.len().saturating_sub(2);
     Ok(walk(dir, &segments[from..], |_| {})?.next - 1)
 }

@@ -98,7 +98,8 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> String {
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
 
-/// Describes which of a target's `total` agents saw an outage, or returns `None` if none did.
+/// Describes which agents saw an outage, or returns `None` if none did. `total` is the number of
+/// agents that probe the target.
 pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
     if agents.is_empty() {
         return None;
@@ -263,7 +264,7 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
 /// The opening tags and the header row of a table of targets or agents.
 pub const TABLE_HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95<th>Uptime 24 h<th>30 d<th>Latest</thead><tbody>\n";
 
-/// The uptime of a target, of a target as seen by one agent, or of several targets together.
+/// The uptime of one target (overall, or as seen by one agent), or of several targets together.
 #[derive(Default)]
 pub struct UptimeSummary {
     /// The start of the history, or `None` if there is none yet.
@@ -315,13 +316,13 @@ impl<'v> Table<'v> {
         Table { view, bar_unit, age, has_silences: false }
     }
 
-    /// Returns whether there is too little history for the hourly uptime bars.
+    /// Returns whether the recorded history is too short to be shown as one uptime bar per hour.
     pub fn has_short_history(&self) -> bool {
         self.age < SHORT_HISTORY
     }
 
     /// Formats the column headings. `first` is the heading of the name column. `bars` is the
-    /// heading of the uptime bars, unless each bar shows a single probe.
+    /// heading of the uptime bars, and is not used if each bar shows a single probe.
     pub fn column_headings(&self, first: &str, bars: &str) -> String {
         let window = format_window(30, self.age);
         let mut short = "uptime 24 h";
@@ -377,8 +378,8 @@ impl<'v> Table<'v> {
         (since.since(begins).as_millis() as u64 / self.bar_unit.size().0) as usize
     }
 
-    /// Adds a row for a target, or for one agent's view of it if `agent_row` is set. `heading` is the
-    /// HTML of the first cell.
+    /// Adds a table row for a target. If `agent_row` is set, the row shows only that agent's
+    /// results. `heading` is the HTML of the first cell.
     pub fn add_row(
         &self,
         page: &mut Page,
@@ -424,8 +425,8 @@ impl<'v> Table<'v> {
         page.add_live_element(id, class(status).as_str(), "tr", &cells);
     }
 
-    /// Formats the line below a row: the address, the failure reason and a link to silence the
-    /// target.
+    /// Formats the line below a target's table row: the address, the failure reason and a link to
+    /// silence the target.
     fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> String {
         let mut parts = Vec::new();
         if has_address && !self.view.is_public() && class(status) <= StateClass::Slow {

@@ -68,8 +68,8 @@ impl Link {
 
     /// Ends the link to an agent that was removed from the fleet.
     ///
-    /// A connected agent is first sent an empty configuration, so that it stops probing. Everything
-    /// but its confirmation is ignored from now on.
+    /// A connected agent is first sent an empty configuration, so that it stops probing. From now
+    /// on, all its messages are ignored except the confirmation of that configuration.
     pub fn leave(self: &Arc<Link>) {
         let mut inner = lock(&self.inner);
         if inner.is_leaving || self.is_stopped() {
@@ -165,14 +165,14 @@ impl Link {
         if has_left {
             self.end_after_leaving("it has stopped probing");
         }
-        // If an edit was undone while it was on its way to the agent, the configuration must now be
-        // sent again.
+        // Wake the sending thread. If an edit was undone before the agent applied it, the earlier
+        // configuration must now be sent again.
         self.notifier.notify();
         self.publish();
     }
 
-    /// Handles the agent's rejection of the configuration with this `hash`. The agent keeps
-    /// `current`.
+    /// Handles the agent's rejection of the configuration with this `hash`. The agent keeps using
+    /// the revision `current`.
     pub(super) fn handle_rejected(
         &self,
         hash: ContentHash,
@@ -180,8 +180,8 @@ impl Link {
         current: Option<Revision>,
     ) {
         let mut inner = lock(&self.inner);
-        // A configuration that this manager sent before a restart can reach the agent late and use
-        // up the same revision counter.
+        // A configuration that this manager sent before it restarted can reach the agent late, and
+        // take the revision number that the rejected one also used.
         let was_overtaken = current.as_ref().is_some_and(|current| {
             current.owner == self.manager.identity.id
                 && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)

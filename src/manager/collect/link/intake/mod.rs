@@ -21,12 +21,13 @@ use crate::net::link::channel::ChannelReader;
 use crate::net::link::protocol::{EpochRange, Message, Status};
 use crate::sys::clock;
 
-/// Maximum number of keepalives and replies that an agent may send within [`RATE_WINDOW`]. An agent
-/// whose disk fails intermittently sends a keepalive for each change, up to one every 50 ms.
+/// Maximum number of keepalives and replies that an agent may send within [`RATE_WINDOW`]. The
+/// limit is high because an agent with an intermittently failing disk sends a keepalive whenever
+/// the disk's status changes, up to one every 50 ms.
 const CONTROL_MESSAGES_MAX: usize = 200;
 const RATE_WINDOW: Duration = Duration::from_secs(10);
-/// Maximum number of runs (one per start of the agent) that an agent may list in one session, which
-/// is about as many as fit in its spool.
+/// Maximum number of runs (one per start of the agent) that an agent may list in one session. About
+/// this many runs fit in an agent's spool.
 const RUNS_MAX: usize = 16_384;
 /// Maximum size of a batch of records, in lines and in bytes.
 const BATCH_LINES: usize = 256;
@@ -43,7 +44,7 @@ pub(super) struct Intake {
     store: Arc<Store>,
     /// The epoch of the incoming records.
     epoch: Option<Epoch>,
-    /// The epochs that the agent has listed in this session.
+    /// The epochs (runs of the agent) that the agent has reported in this session.
     listed: HashSet<Epoch>,
     /// The current batch of records, and their serialized lines.
     batch: Vec<Record>,
@@ -199,7 +200,8 @@ impl Intake {
             if !self.link.advance_board_cursor(epoch, record.seq) {
                 continue;
             }
-            // Lock the board for one record at a time, so that other links are not starved.
+            // Take the lock for one record at a time, so that other agents' connections are not
+            // starved.
             let mut board = self.link.manager.board();
             board.record(
                 &self.link.name,
@@ -215,9 +217,9 @@ impl Intake {
         self.link.publish();
     }
 
-    /// Schedules the next fsync. A few records can wait for the `--flush` interval, but a larger
-    /// number is synced sooner. A backlog is synced as often as possible while spending at most a
-    /// fifth of the time in fsync.
+    /// Schedules the next fsync. A few records can wait for the `--flush` interval, but many
+    /// records are synced sooner. During a backlog, fsyncs are as frequent as possible, but take up
+    /// at most a fifth of the time.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let delay = match (inner.shown.to_fetch, self.unsynced) {
@@ -274,9 +276,9 @@ impl Intake {
             }
             is_first
         });
-        // Once the agent has been told where to resume its current run, no records of that run may
-        // be marked as lost. The agent would be unaware of that, and would reuse their sequence
-        // numbers.
+        // Once the agent has been told where to resume sending its current run, don't mark any
+        // records of that run as lost. The agent wouldn't know about it, and would reuse their
+        // sequence numbers.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
@@ -298,12 +300,12 @@ fn damaged(damage: impl Display) -> Error {
 }
 
 impl Link {
-    /// Makes the board accept the records of `epoch` after `seq`, the agent's latest record, again.
+    /// Allows the records of `epoch` that follow `seq` to be evaluated again. `seq` is the agent's
+    /// latest record.
     ///
     /// An agent that was restored from a snapshot reuses sequence numbers. Normally it then moves
     /// to a new epoch, but that requires a comparison with the history. No comparison is possible
-    /// while the manager's disk is failing, so the board would ignore the new results as
-    /// duplicates.
+    /// while the manager's disk is failing, so the new results would be ignored as duplicates.
     fn rewind(&self, epoch: Epoch, seq: u64) {
         if let Some(last) = lock(&self.inner).board_cursors.get_mut(&epoch) {
             *last = seq.min(*last);
@@ -334,8 +336,9 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // Resend the configuration if it was rejected, because the cause may be gone. If another
-        // manager has replaced it, the resulting rejection will name that manager.
+        // Resend the configuration if it was rejected, because the cause may be gone. Also resend
+        // it if another manager has replaced it, because the agent's rejection will then name that
+        // manager.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);

@@ -133,7 +133,7 @@ impl Store {
             let unstored = &mut inner.shown.unstored;
             unstored.get_or_insert_with(|| format!("since {since}: {error}"));
         });
-        // Save as much as the disk still accepts.
+        // Save as much as the failing disk still accepts.
         let history = lock(&self.history).take();
         if let Some(mut history) = history {
             let _ = history.store().and(history.save_runs());
@@ -239,7 +239,7 @@ impl Store {
         self.link.notifier.notify();
     }
 
-    /// Stores the remaining records and their last sequence number when the session ends, since the
+    /// Stores the remaining records and the last sequence number when the session ends, because the
     /// agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
         if self.retry_at().is_none() {
@@ -253,8 +253,8 @@ impl Store {
     }
 
     /// Compares the agent's spool with the stored history, and tells the agent where to resume
-    /// sending each of the `new` runs. These are the runs that it has just listed for the first
-    /// time or has asked about.
+    /// sending each run in `new`. `new` holds the runs that the agent has just listed for the first
+    /// time, or has asked about.
     pub fn compare(
         &self,
         status: &Status,

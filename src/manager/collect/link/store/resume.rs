@@ -9,12 +9,13 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of an agent's runs to remember in addition to those listed in its last keepalive.
+/// Maximum number of an agent's runs that are remembered although its last keepalive didn't list
+/// them.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
-    /// Marks records as lost in the history if the agent announced them earlier but no longer has
-    /// them, and they were never stored.
+    /// Marks as lost any records that the agent once reported holding, no longer has, and never
+    /// delivered.
     ///
     /// The run `continuing` is exempt, because the agent may still use those sequence numbers.
     pub(super) fn account_for(
@@ -29,8 +30,8 @@ impl Store {
         let has_lost = self.with_history(|history| {
             let mut has_lost = false;
             for fork in status.forks.iter().filter(|fork| fork.after < history.cursor(fork.of)) {
-                // The agent was restored from a snapshot, and has moved the records after the fork
-                // point to a new epoch.
+                // The agent was restored from a snapshot. It has moved the records that it wrote
+                // after the restore to a new epoch.
                 for before in announced.iter_mut().filter(|before| before.epoch == fork.of) {
                     before.last = before.last.min(fork.after);
                 }

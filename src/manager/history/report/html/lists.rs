@@ -127,7 +127,8 @@ fn join(mut notes: Vec<String>) -> String {
     notes.join("; ")
 }
 
-/// Formats a section with a table, or nothing if there are no rows. All arguments are markup.
+/// Formats a section with a table, or nothing if there are no rows. All arguments are HTML, and are
+/// not escaped.
 fn list(title: &str, intro: &str, titles: [&str; 4], rows: &[[String; 4]]) -> String {
     if rows.is_empty() {
         return String::new();

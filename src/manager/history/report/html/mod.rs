@@ -120,7 +120,7 @@ impl Report {
                 .push(target);
         }
 
-        // A group also has totals if all of its targets have moved to another one.
+        // Include a group's totals even if all of its targets have since moved to other groups.
         for (group, _) in &self.groups {
             by_group.entry((false, Some(group))).or_default();
         }

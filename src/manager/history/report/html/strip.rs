@@ -18,7 +18,8 @@ const POSITIONS_MIN: usize = 14;
 const LABELS_MAX: usize = 5;
 /// The horizontal distance between two bars, in the units of the drawing.
 const PITCH: usize = 4;
-/// Minimum unobserved time in a day for its uptime bar to show it. This hides ordinary restarts.
+/// A day's uptime bar shows unobserved time only if there is at least this much. The threshold
+/// hides ordinary restarts.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
 /// The appearance of one day's uptime bar.
@@ -90,8 +91,8 @@ pub(super) struct Calendar {
 }
 
 impl Calendar {
-    /// Creates a calendar for the report's month, or otherwise for its period, starting when the
-    /// first target existed.
+    /// Creates a calendar for the report's month. If the report is not for a month, the calendar
+    /// covers its period, from the time when the first target existed.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
         let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();
