@@ -21,8 +21,8 @@ impl HeartbeatRoute {
         request.path.starts_with(PATH_PREFIX)
     }
 
-    /// Passes the heartbeat call in `request` to the agent, and returns the response once the call
-    /// has been saved.
+    /// Passes a job's heartbeat request to the agent, and returns the HTTP response once the
+    /// heartbeat's state has been saved.
     pub fn answer(&self, request: &Request) -> Reply {
         if request.method == Method::Delete {
             return Reply::text(405, "only GET, HEAD and POST are allowed here")

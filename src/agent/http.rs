@@ -35,7 +35,7 @@ use crate::sys::{clock, environment};
 const PROBES_MAX: usize = 2_000;
 /// The timeout if neither the module nor the scraper specifies one.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
-/// How long before the scraper's timeout a probe ends, as in `blackbox_exporter`.
+/// A probe ends this long before the Prometheus scrape would time out, as in `blackbox_exporter`.
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(500);
 const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
 
@@ -187,8 +187,8 @@ fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
     }
 }
 
-/// Returns the probe's timeout: the module's or the scraper's, whichever is shorter. The scraper's
-/// is first reduced by a margin for sending the response.
+/// Returns the shorter of the module's timeout and the Prometheus scrape timeout. The scrape
+/// timeout is first reduced to leave time for sending the response.
 fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
     let scraper = scraper.filter(|scraper| !scraper.is_zero());
     let scraper = scraper.map(|scraper| scraper.saturating_sub(TIMEOUT_MARGIN).max(scraper / 2));

@@ -23,7 +23,8 @@ use crate::sys::log;
 
 const KEY_FILE: &str = "manager.key";
 const ADDRESS_FILE: &str = "manager.address";
-/// Maximum size of the address file. It allows for an editor saving the file as UTF-16.
+/// Maximum size of the file that holds the manager's address. The limit leaves room for an editor
+/// to save the file as UTF-16.
 const ADDRESS_BYTES_MAX: usize = 1024;
 /// Maximum number of positional arguments. A pasted invitation may be split into several words, and
 /// may include the command itself.
@@ -60,9 +61,9 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
     })
 }
 
-/// Fails if the user probably meant to join the system's agent service: the service exists, the
-/// user can't access it, and `dir` holds no agent of their own. Joining would use up the invitation
-/// and leave the service without a manager.
+/// Fails if the user probably meant to run `join` for the system's agent service: the service
+/// exists, the user can't access it, and `dir` holds no agent of their own. Continuing would use up
+/// the invitation and leave the service without a manager.
 fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
     if files::exists(dir) || !files::is_service_dir_inaccessible("agent") {
         return Ok(());

@@ -19,14 +19,15 @@ use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
-/// The smallest shift of the wall clock, relative to the monotonic clock, that is treated as a
-/// step.
+/// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
+/// that the clock was set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// Number of results after a change between success and failure that are still treated as
+/// After a target changes between success and failure, this many further results are treated as
 /// significant, because they may decide whether the target is up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// Interval at which a target's TLS details and explanatory note are recorded again if unchanged.
-/// It must be less than the one hour of history that a manager reads at startup.
+/// How often a target's TLS details and explanatory note are recorded again even though they
+/// haven't changed. The interval must be under an hour, because a manager reads one hour of history
+/// at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
@@ -64,7 +65,8 @@ struct LatestResults {
     /// Each target's last recorded note (a caveat about a successful probe), and when it was
     /// recorded.
     notes: HashMap<Name, (String, Mono)>,
-    /// The last recorded offset of the wall clock from the monotonic clock, in microseconds.
+    /// The last recorded difference between the wall clock and the monotonic clock, in
+    /// microseconds.
     wall_offset: Option<i128>,
     unchecked_log: LogLimit,
 }
@@ -157,8 +159,8 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // A heartbeat may wait up to a year for its first request before it goes down. Treat a new
-        // failure reason as a change, so that the wait isn't shown as downtime.
+        // A new heartbeat may wait up to a year for its first request before it goes down. Treat a
+        // new failure reason as a state change, so that this wait isn't shown as downtime.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);

@@ -14,8 +14,8 @@ use crate::model::record;
 use crate::net::link::protocol::{EpochRange, Fork};
 use crate::sys::journal::Follower;
 
-/// Returns the epoch of the run from which `epoch` was forked, directly or indirectly. The spool's
-/// files are named after that original epoch.
+/// Returns the original epoch of the run that `epoch` was split from, directly or indirectly. The
+/// spool's files are named after that original epoch.
 ///
 /// In `forks`, each fork must come after its parent.
 pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
@@ -62,11 +62,11 @@ pub struct ForkSearch {
 }
 
 impl ForkSearch {
-    /// Starts a search in `range`, the agent's records, against a manager that has records up to
-    /// `seq`.
+    /// Starts a search for the point at which the agent's records (`range`) diverge from those of a
+    /// manager that has records up to `seq`.
     ///
     /// Records that the manager has `acknowledged` to this process are known to be the same. If the
-    /// manager has more of the current run than the agent, that alone proves a fork.
+    /// manager has more records of the current run than the agent, that alone proves a divergence.
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let same = acknowledged.max(range.first - 1).min(last);
@@ -77,10 +77,10 @@ impl ForkSearch {
         }
     }
 
-    /// Narrows the search with both sides' checksums of record `seq`.
+    /// Narrows the search by comparing the agent's and the manager's checksums of record `seq`.
     ///
-    /// A missing checksum does not prove a fork, because the record may have been summarised or
-    /// damaged.
+    /// A missing checksum does not prove a divergence, because the record may have been summarised
+    /// or damaged.
     pub fn compare(&mut self, seq: u64, ours: Option<String>, theirs: Option<String>) {
         if seq <= self.last_common || seq >= self.differs {
             return;

@@ -23,7 +23,8 @@ object_fields!(Tls: version <= TEXT_LEN_MAX, cipher <= TEXT_LEN_MAX, certificate
 pub struct Certificate {
     /// The earliest expiry time (`notAfter`) among the certificates on the path to a CA.
     pub until: Wall,
-    /// The latest start time (`notBefore`) on that path. Older agents do not report it.
+    /// The latest start time (`notBefore`) among the certificates on the path to a CA. Older agents
+    /// do not report it.
     pub from: Option<Wall>,
     pub issuer: String,
     pub flaw: Option<Flaw>,

@@ -45,8 +45,9 @@ impl CheckKind {
         }
     }
 
-    /// Returns whether the target is a heartbeat, which reports in instead of being probed. A
-    /// heartbeat has no latency, and its state does not depend on the agent's uplink.
+    /// Returns whether the target is a heartbeat: a job that sends requests to the agent instead of
+    /// being probed. A heartbeat has no latency, and its state does not depend on the agent's
+    /// uplink.
     pub(crate) fn is_heartbeat(&self) -> bool {
         self.heartbeat().is_some()
     }

@@ -1,5 +1,5 @@
-//! The settings of a heartbeat, which is a target that reports in over HTTP instead of being
-//! probed.
+//! The settings of a heartbeat: a target that is not probed, but instead sends periodic HTTP
+//! requests to an agent.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -15,16 +15,16 @@ pub(crate) const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEA
 pub(crate) const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
 
-/// How often the receiving agent records a heartbeat's state, regardless of its period. Managers
-/// therefore get results at the same rate as for a probed target, and need no special case to
-/// distinguish a silent job from a missing agent.
+/// How often the receiving agent records a heartbeat's state, regardless of the heartbeat's period.
+/// Managers therefore get results at the same rate as for a probed target, and need no special case
+/// to distinguish a silent job from a missing agent.
 pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The start of the path of every heartbeat URL. The secret follows.
 pub(crate) const PATH_PREFIX: &str = "/beat/";
 
-/// The text of the result that an agent records until a heartbeat first arrives or first becomes
-/// overdue. Managers recognise the result by this text, so it must never change.
+/// The failure text that an agent records for a new heartbeat until its first request arrives or
+/// becomes overdue. Managers recognise this state by the text, so it must never change.
 pub(crate) const WAITING: &str = "waiting for the first heartbeat";
 
 /// How often a monitored job is expected to request its heartbeat URL, and how its requests are
@@ -52,7 +52,8 @@ impl Heartbeat {
         self.grace.unwrap_or(tenth.max(DEFAULT_GRACE_MIN))
     }
 
-    /// Returns how long after one heartbeat request the next one counts as missed.
+    /// Returns the maximum time between two heartbeat requests, after which the heartbeat counts as
+    /// missed.
     pub(crate) fn time_limit(&self) -> Duration {
         self.period + self.effective_grace()
     }
@@ -104,7 +105,7 @@ impl FromStr for SecretHash {
     }
 }
 
-/// Formats key material as the secret in a URL.
+/// Formats 32 bytes of key material as the secret for a heartbeat URL.
 pub(crate) fn format_secret(key: &[u8; 32]) -> String {
     format!("{:032x}", u128::from_be_bytes(first_128_bits(key)))
 }

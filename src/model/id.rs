@@ -34,7 +34,7 @@ text_fields!(Id, Epoch, ContentHash, KeyId);
 hex64! {
     /// A random identifier of an agent, a manager or a process instance.
     Id;
-    /// Identifies one run of an agent on its data directory.
+    /// Identifies one run of an agent, from process start to exit.
     Epoch;
     /// The first 64 bits of the SHA-256 hash of a configuration.
     ContentHash;

@@ -18,8 +18,8 @@ words! {
         Provider = "provider",
         /// The ISP's first router responds, but addresses in three different networks do not.
         Networks = "networks",
-        /// Three addresses stopped responding together, and the agent has no gateway or ISP router
-        /// that it can ping to confirm the cause.
+        /// Three addresses stopped responding at the same time, but the agent can't confirm the
+        /// cause because it has no gateway or ISP router to ping.
         Guess = "guess",
     }
 }

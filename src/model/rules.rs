@@ -25,8 +25,8 @@ pub const CERT_DAYS_DEFAULT: u32 = 14;
 pub struct Rules {
     /// Response time above which a result is slow. `None` disables the check.
     pub slow: Option<Duration>,
-    /// Percentage of connections with packet loss at which the target is slow. `None` disables the
-    /// check.
+    /// The target counts as slow if this percentage of its connections lose a packet. `None`
+    /// disables the check.
     pub loss: Option<u32>,
     /// Number of consecutive failures after which the target is down.
     pub down_after: u32,
@@ -34,7 +34,7 @@ pub struct Rules {
     /// fast results moves the target into or out of the slow state.
     pub up_after: u32,
     pub down_when: DownWhen,
-    /// Days before a certificate expires at which a warning is raised; 0 disables the warning.
+    /// How many days before a certificate expires to raise a warning; 0 disables the warning.
     /// `None` means [`CERT_DAYS_DEFAULT`], or fewer days for a short-lived certificate.
     pub cert_days: Option<u32>,
     pub interval: Duration,

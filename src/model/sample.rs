@@ -54,11 +54,11 @@ pub struct Sample {
     pub phases: Phases,
     /// The failure, or `None` if the target responded as expected.
     pub failure: Option<Failure>,
-    /// For a probe without any response, whether the agent's own network was working at the time.
-    /// Older agents do not report this.
+    /// Whether the agent's own network was working during the probe. This is set only for probes
+    /// that got no response, and older agents never set it.
     pub network: Option<bool>,
     /// Number of connection attempts, across all addresses and retries. For ping and DNS, it is the
-    /// number of requests to the address that decided the result.
+    /// number of requests sent to the address that determined the result.
     pub tries: u32,
     /// How late the probe started, in microseconds. Only recorded if above 100 ms.
     pub late_us: u64,
@@ -99,8 +99,8 @@ impl Sample {
             .is_some_and(|failure| heartbeat::is_waiting(failure.why, &failure.text))
     }
 
-    /// Returns whether the probe failed locally before name resolution completed, which indicates
-    /// that no name server responded. Only meaningful for a target with a host name.
+    /// Returns whether the probe failed on the agent's side before name resolution completed, which
+    /// indicates that no name server responded. Only meaningful for a target with a host name.
     pub fn is_unresolved(&self) -> bool {
         let is_local =
             self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);

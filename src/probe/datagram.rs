@@ -19,8 +19,8 @@ const RESEND_AFTER_MAX: Duration = Duration::from_secs(1);
 /// The maximum number of a host's addresses that one probe tries.
 const ADDRESSES_MAX: usize = 4;
 
-/// The addresses to which one ping or DNS probe may send requests, and how many requests each may
-/// get.
+/// The addresses to which one ping or DNS probe may send requests, and the maximum number of
+/// requests per address.
 #[derive(Clone, Copy)]
 pub(super) struct Attempts<'a> {
     /// The allowed addresses, best first. There is at least one.
@@ -38,7 +38,7 @@ pub(super) struct Finding {
     pub tries: u32,
     /// The round-trip time of the request that `addr` answered.
     pub round_trip: Option<Duration>,
-    /// The failure. Its text has only the cause, without the operation and the address.
+    /// The failure, if any. Its text gives only the cause, without the operation or the address.
     pub failure: Option<Failure>,
 }
 

@@ -31,7 +31,8 @@ pub(crate) struct ProbeRequest<'a> {
     pub reach: &'a AddressFilter,
     pub heartbeats: &'a heartbeat::Inbox,
     pub target: &'a Target,
-    /// The number of extra attempts that are allowed now, which may be fewer than the target's.
+    /// The number of retries allowed for this probe, which may be lower than the target's
+    /// configured number.
     pub retries: u32,
     /// The scheduled start, from which lateness is measured.
     pub due: Mono,

@@ -9,11 +9,11 @@ use crate::net::dial::RETRY_PAUSE;
 use crate::net::ping::{EchoOutcome, EchoRequest, Ping, PingError};
 use crate::sys::{child_process, clock};
 
-/// An echo request whose `ping` is still running.
+/// An echo request whose `ping` process is still running.
 struct PendingEcho {
     ping: Ping,
     addr: SocketAddr,
-    /// The request's position among those to the same address, starting at 1.
+    /// The number of this request among those sent to the same address, starting at 1.
     number: u32,
 }
 
@@ -76,7 +76,8 @@ fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, Strin
     Ok(failed.expect("the first request is always sent"))
 }
 
-/// Removes and returns the oldest request whose `ping` has exited, together with its outcome.
+/// Removes and returns the oldest echo request whose `ping` process has exited, together with its
+/// outcome.
 fn take_finished(
     pending: &mut Vec<PendingEcho>,
 ) -> Option<(PendingEcho, Result<EchoOutcome, PingError>)> {
@@ -88,7 +89,8 @@ fn take_finished(
     None
 }
 
-/// Converts the outcome of one request. Fails if this host lacks the resources to run `ping`.
+/// Converts the outcome of one echo request into a `Finding`, which holds the round-trip time or
+/// the failure. Returns `Err` if this host lacks the resources to run `ping`.
 fn to_finding(
     target: &Target,
     addr: SocketAddr,

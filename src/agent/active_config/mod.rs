@@ -70,8 +70,9 @@ pub struct ActiveConfig {
 impl ActiveConfig {
     /// Loads the saved configuration from `dir`, and returns it with its targets.
     ///
-    /// An unusable file is logged and left in place, and yields no targets. `reach` applies only to
-    /// configurations that are offered later.
+    /// If the file is unusable, the error is logged, the file is left in place, and no targets are
+    /// returned. The address filter `reach` applies only to configurations that managers send
+    /// later.
     pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
         let path = dir.join("config.jsonl");
         let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {

@@ -26,7 +26,8 @@ use crate::sys::log;
 
 /// Maximum number of managers for which records are retained.
 pub const MANAGERS_MAX: usize = 8;
-/// Maximum number of forks per manager. See [`rollbacks`].
+/// Maximum number of forks (splits of a run after a snapshot restore) per manager. See
+/// [`rollbacks`].
 pub const FORKS_MAX: usize = 100;
 /// Maximum number of managers with read-only keys.
 pub const READERS_MAX: usize = 4;
@@ -36,14 +37,16 @@ struct KnownManager {
     name: Name,
     /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
-    /// The run in which the manager first connected. Records deleted from earlier runs are not
-    /// reported to this manager as missing.
+    /// The agent's run in which this manager first connected. The manager is not told about records
+    /// that were deleted from earlier runs.
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
-    /// The points at which runs were split for this manager. See [`rollbacks`].
+    /// The points at which the agent's runs were split for this manager after a snapshot restore.
+    /// See [`rollbacks`].
     forks: Vec<Fork>,
-    /// The manager's progress by epoch. Each part of a forked run has its own epoch.
+    /// The manager's progress through the records of each epoch. If a run was split after a
+    /// snapshot restore, each section has its own epoch.
     cursors: HashMap<Epoch, Progress>,
     /// The serial number of the most recent session.
     last_serial: u64,
@@ -66,8 +69,8 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The `since_run` to assign to a new manager. This is the current run, or 0 if the list was
-    /// lost, because the lost list may have included that manager.
+    /// The run to record as a new manager's `since_run`. It is the current run, or 0 if the list of
+    /// managers was lost, because the manager may then have connected before.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -125,7 +128,8 @@ impl KnownManagers {
         }
         let is_unresponsive = now.since(known.last_contact).as_secs() >= IDLE_TIMEOUT_S;
         if rights > known.rights {
-            // Cursors reported with a weaker key are outdated or came from an impostor.
+            // Discard the positions that were reported using a key with fewer rights, because they
+            // are outdated or came from an impostor.
             known.cursors.clear();
         } else if known.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
             let name = &known.name;
@@ -247,7 +251,8 @@ impl KnownManagers {
         self.update_cursor(serial, epoch, |under_way| under_way.sent = seq);
     }
 
-    /// Updates a cursor. A cursor from an earlier session is first reset to zero.
+    /// Updates a manager's position in an epoch. A position that dates from an earlier session is
+    /// first reset to zero.
     fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
@@ -266,8 +271,8 @@ impl KnownManagers {
         self.known.iter().map(|known| known.acknowledged_through(run)).min().unwrap_or(0)
     }
 
-    /// Returns the ranges of a run that were sent to managers and are not acknowledged yet. An
-    /// empty range marks each point at which the run was forked.
+    /// Returns the ranges of a run's records that were sent to managers but not yet acknowledged.
+    /// An empty range marks each point at which the run was split after a snapshot restore.
     pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
         for known in &self.known {
@@ -290,7 +295,7 @@ impl KnownManagers {
         cursor.map_or(0, |cursor| cursor.under_way.acknowledged)
     }
 
-    /// Splits `runs` at the forks of the session's manager.
+    /// Splits `runs` wherever a snapshot restore started a new epoch for the session's manager.
     pub fn parts(&self, serial: u64, runs: Vec<RunPart>) -> Vec<RunPart> {
         match self.in_session(serial) {
             Some(known) if !known.forks.is_empty() => {
@@ -300,13 +305,14 @@ impl KnownManagers {
         }
     }
 
-    /// Returns the forks of the session's manager.
+    /// Returns the points at which runs were split for the session's manager after a snapshot
+    /// restore.
     pub fn forks(&self, serial: u64) -> &[Fork] {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
     /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch
-    /// starts. An epoch that no manager has as a fork identifies a whole run.
+    /// starts. Unless a run was split to create `epoch`, the epoch identifies a whole run.
     pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -316,7 +322,8 @@ impl KnownManagers {
         (epoch, 0)
     }
 
-    /// Adds a fork for the session's manager, which gives the rest of an epoch a new ID.
+    /// Splits an epoch for the session's manager, so that the records after the split get a new
+    /// epoch ID.
     ///
     /// # Errors
     ///
@@ -335,7 +342,7 @@ impl KnownManagers {
         Ok(())
     }
 
-    /// Discards the forks of all runs that are not in `runs`.
+    /// Discards the saved split points (forks) of all runs that are not in `runs`.
     pub fn retain_forks_of(&mut self, runs: &[RunPart]) {
         for known in &mut self.known {
             let all_forks = known.forks.clone();
@@ -422,13 +429,13 @@ fn whole_run(run: Epoch) -> RunPart {
 }
 
 impl KnownManager {
-    /// Splits a run at this manager's forks.
+    /// Splits a run wherever a snapshot restore started a new epoch for this manager.
     fn parts(&self, run: RunPart) -> Vec<RunPart> {
         rollbacks::parts(&self.forks, run)
     }
 
-    /// Returns the sequence number up to which this manager has the whole run, across all its
-    /// forks.
+    /// Returns the sequence number up to which this manager has acknowledged every record of `run`,
+    /// even if the run was split into several epochs.
     fn acknowledged_through(&self, run: Epoch) -> u64 {
         let mut reached = 0;
         for part in self.parts(whole_run(run)) {

@@ -74,7 +74,7 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> boo
     has_resumed
 }
 
-/// Returns whether a session lasted long enough to deliver records but delivered none.
+/// Returns whether a session delivered no records even though it lasted long enough to do so.
 fn has_delivered_nothing(session: &Session) -> bool {
     let flow = &lock(&session.shared).flow;
     let waited = flow.unacknowledged_for(clock::mono());

@@ -59,9 +59,10 @@ impl AlertReceiver {
 /// The state of the alert.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// When the last manager disconnected, or `None` if no alert has been sent about that.
+    /// When the last manager disconnected. This is `None` unless an alert has been sent about the
+    /// disconnection.
     notified: Option<Wall>,
-    /// The start of the current period in which this host has been online without a manager.
+    /// The time since which this host has had a working network but no connected manager.
     online: Option<Mono>,
     /// The ID of a message whose delivery failed, and the time of the next attempt.
     failed: Option<(u64, Mono)>,

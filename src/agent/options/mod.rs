@@ -147,8 +147,8 @@ impl AgentOptions {
     }
 }
 
-/// Reads `--alert`. Unlike errors for other options, its errors don't quote the value, which may be
-/// a secret URL.
+/// Reads `--alert`. Error messages don't quote the value, as they do for other options, because it
+/// may be a secret URL.
 fn read_alert(args: &Args) -> Result<Option<AlertReceiver>, String> {
     let Some(text) = args.get("--alert") else { return Ok(None) };
     parse_alert(text).map(Some).map_err(|error| format!("--alert: {error}"))

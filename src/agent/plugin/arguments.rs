@@ -46,8 +46,8 @@ pub const PROGRAM: Program = Program {
     free_max: 0,
 };
 
-/// Options that are accepted but not shown in the help: those that `check_tcp` ignores, and the
-/// short forms of `--help` and `--version`.
+/// Options that are accepted but not shown in the help: the short forms of `--help` and
+/// `--version`, and the options that `check_tcp` ignores.
 const IGNORED: [&str; 6] = [
     "-C, --critical-codes CODE",
     "-W, --warning-codes CODE",
@@ -125,8 +125,8 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// Adds an expected string that may appear anywhere in the response. If the protocol has a
-    /// single default string, the new string replaces it.
+    /// Adds an expected string that may appear anywhere in the response. If the protocol expects
+    /// exactly one string by default, the new string replaces that one.
     fn add(&mut self, text: Word) {
         if self.at_start && self.texts.len() < 2 {
             self.texts.clear();

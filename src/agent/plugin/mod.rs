@@ -83,7 +83,8 @@ fn report(check: &Check, result: &CheckResult, now: Wall) -> (String, PluginStat
 
     // A `|` in the peer's response would be taken as the start of the performance data.
     let message = text::escape(&message).replace('|', "/");
-    // Omit the performance data if there was no response, or graphs would show a fast response.
+    // Omit the performance data if there was no response. Otherwise, graphs would show the failure
+    // as a fast response.
     let has_response =
         result.failure.as_ref().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     let data = if has_response { performance_data(check, elapsed_s) } else { String::new() };

@@ -157,7 +157,8 @@ fn exchange(
     let may_quit =
         outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     if let Some(text) = &check.quit {
-        // Some servers need a protocol-specific goodbye, which takes precedence over `--quit`.
+        // If the server's protocol needs a specific command to end the session, that command takes
+        // precedence over `--quit`.
         if may_quit && !call.connection.graceful_close.overrides_script_goodbye() {
             send(call, text, trace);
             call.connection.graceful_close.abandon();
@@ -166,8 +167,9 @@ fn exchange(
     outcome
 }
 
-/// Returns whether to exchange data after the TLS handshake. That is skipped if the certificate
-/// already fails the check, or if the handshake is unsupported but only the certificate was needed.
+/// Returns whether to exchange data after the TLS handshake. The exchange is skipped in two cases:
+/// the certificate already fails the check, or the handshake is unsupported and only the
+/// certificate was needed.
 fn should_exchange(
     check: &Check,
     result: &CheckResult,
@@ -192,7 +194,8 @@ fn should_exchange(
     Err(failure)
 }
 
-/// Sends `text`. A write error is only traced, because it will show up as a missing response.
+/// Sends `text`. A write error is only logged in the verbose trace, because the check will detect
+/// the missing response anyway.
 fn send(call: &mut InteractiveConnection, text: &[u8], trace: &mut Trace) {
     let quoted_text = quoted(text, RESPONSE_BYTES_MAX);
     match call.connection.send(text) {
@@ -226,8 +229,8 @@ fn receive(
             let is_first = response.is_empty();
             response.extend_from_slice(part);
             let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
-                // Once `--maxbytes` is reached, the content is ignored, and the check passes only
-                // if this is the first chunk.
+                // Once `--maxbytes` bytes have arrived, their content is ignored: the check passes
+                // only if they all arrived in the first chunk.
                 Some(is_first)
             } else {
                 match check.wanted.evaluate(&response) {
@@ -263,8 +266,8 @@ fn timeout_message(check: &Check) -> String {
     format!("got nothing within {}", format_duration(check.timeout))
 }
 
-/// Builds the failure for an unexpected response. It is a mismatch if any data was received, and
-/// otherwise has the given reason and cause.
+/// Builds the failure for an unexpected response. If any data was received, the failure is a
+/// mismatch. Otherwise it has the given reason and cause.
 fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> Failure {
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();

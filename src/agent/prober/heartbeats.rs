@@ -11,8 +11,8 @@ use crate::probe::schedule::Job;
 use crate::sys::clock;
 
 impl Prober {
-    /// Passes a call from a monitored job to the matching heartbeat, and saves the heartbeat's
-    /// state. Returns whether any heartbeat has this secret.
+    /// Passes a monitored job's request to the heartbeat with this secret, and saves the
+    /// heartbeat's state. Returns whether such a heartbeat exists.
     pub(crate) fn receive_heartbeat(&self, secret: &str, call: Call) -> bool {
         let hash = SecretHash::of(secret);
         let Some(receipt) = self.heartbeats.receive(hash, call) else {
@@ -30,8 +30,8 @@ impl Prober {
 
     /// Schedules the next poll of a heartbeat and saves its state. Does nothing for other targets.
     ///
-    /// This must be called after `job` has finished. A running poll can't be rescheduled, so a call
-    /// that arrived during the poll is only detected here.
+    /// This must be called after `job` has finished. A running poll can't be rescheduled, so a
+    /// heartbeat request that arrived during the poll is only detected here.
     pub(super) fn follow_up_heartbeat(&self, job: &Job) {
         let Some(hash) = job.target.kind.heartbeat().and_then(|heartbeat| heartbeat.secret_hash)
         else {

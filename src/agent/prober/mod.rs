@@ -38,13 +38,14 @@ const WORKERS_MAX: usize = 8192;
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
-/// How long the only free worker waits for another to finish before it spawns a thread.
+/// How long the only free worker waits for a busy worker to finish before spawning a new thread.
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
 /// Delay before retrying after a thread could not be spawned.
 const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum sleep time while there is nothing to probe.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
-/// A worker's stack size. It is enough for a probe, and a smaller stack would save nothing.
+/// The stack size of a worker thread. It is enough for a probe, and a smaller stack would save no
+/// memory.
 const STACK_BYTES: usize = 64 * 1024;
 
 /// Runs probes on schedule and passes their results to the [`Recorder`].
@@ -69,10 +70,10 @@ struct PoolState {
     /// Monitors the agent's own network, and holds back the results of unanswered probes until
     /// their cause is known.
     path: PathMonitor<(Job, Sample)>,
-    /// The value of `path.held_changes` when the pending results were last saved.
+    /// The value of `path.held_changes` when the held-back probe results were last saved to disk.
     saved_changes: u64,
-    /// The state of the LAN and the internet connection when the threads that send to managers were
-    /// last notified.
+    /// The state of the LAN and the internet connection, as last announced to the threads that send
+    /// to managers.
     notified_path: PathSummary,
     /// When the network monitoring thread will wake if it is not notified.
     path_wakes_at: Mono,
@@ -130,14 +131,15 @@ impl PoolState {
     /// Returns whether the calling worker should wait briefly before it starts a due probe.
     ///
     /// If the only free worker takes a probe, it has to spawn a replacement. Waiting gives a busy
-    /// worker the chance to finish first. At most one wait is granted per finished probe.
+    /// worker the chance to finish first. A worker may wait only if a probe has finished since the
+    /// last wait.
     fn take_spawn_delay(&mut self, now: Mono) -> bool {
         let is_due = self.schedule.next_at().is_some_and(|due| due <= now.after(EARLY_MAX));
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// Looks at the next `count` scheduled probes (at most two), and returns the due time of the
-    /// first one for which no idle worker will wake in time.
+    /// Returns the due time of the first upcoming probe for which no idle worker will wake in time.
+    /// Only the next `count` probes (at most two) are considered.
     fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
             // Each earlier probe will occupy one of the workers that are awake by this time.
@@ -363,8 +365,8 @@ impl Prober {
             return;
         }
         if pool.path.summary().findings.down_since().is_some() {
-            // A network outage is reported separately, and must not cause a second alert about name
-            // resolution when it ends.
+            // Ignore DNS failures during a network outage. The outage is reported separately, and
+            // its end must not trigger a second alert about name resolution.
             self.resolver.excuse_failures(address);
         }
         let is_stale = self.resolver.is_stale(address);

@@ -77,7 +77,7 @@ impl Prober {
 
     pub(crate) fn handle_ping(&self, ping: &HopPing, reply: HopReply) {
         self.update_path(|path, now| path.record_ping(ping, reply, now));
-        // The route may have changed.
+        // Wake the network monitoring thread, because the route to the internet may have changed.
         self.path_wake.notify();
     }
 }

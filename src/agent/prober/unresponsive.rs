@@ -33,11 +33,11 @@ pub(super) struct PendingFile {
 }
 
 impl PendingFile {
-    /// Recovers the results whose cause was still undecided when the agent was killed, and writes
-    /// them to the spool as they are.
+    /// Recovers the probe results whose cause was still undecided when the agent was killed, and
+    /// writes them to the spool unchanged.
     ///
-    /// The file is discarded if the host has rebooted since, because it is not fsynced and may be
-    /// outdated, and because its timestamps come from a different clock.
+    /// If the host has rebooted since, the file is discarded: it is not fsynced and so may be
+    /// outdated, and its timestamps come from a different clock.
     pub fn restore(recorder: &Recorder) -> PendingFile {
         let path = recorder.spool.data.join("waiting");
         let lines = files::read_bounded(&path, FILE_BYTES_MAX).unwrap_or_default();
@@ -108,7 +108,7 @@ impl Prober {
         self.carry_out_actions(pool, now);
     }
 
-    /// Updates the path monitor after the schedule's targets were replaced.
+    /// Updates the network monitor after the list of scheduled targets has been replaced.
     pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
         let mut shortest_interval = INTERVAL_MAX;
         for (index, target) in pool.schedule.targets().enumerate() {
@@ -156,8 +156,8 @@ impl Prober {
         }
         if pool.path.summary() != pool.notified_path {
             pool.notified_path = pool.path.summary();
-            // Wake the threads that send to managers, so that they test their connections or report
-            // the network's new state.
+            // Wake the threads that send to managers, so that they can test their connections or
+            // report the network's new state.
             self.recorder.spool.bell.notify();
         }
         let has_unsaved = pool.path.held_changes != pool.saved_changes;
@@ -166,7 +166,8 @@ impl Prober {
         }
     }
 
-    /// Records an exchange with a manager or a remote agent as evidence about the network path.
+    /// Records an exchange with a manager or a remote agent as evidence of whether this agent's
+    /// network works.
     pub(crate) fn record_contact(&self, ip: IpAddr, contact: Contact) {
         self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
@@ -204,14 +205,15 @@ fn is_evidence(target: &Target) -> bool {
     !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
-/// Marks the result of an unanswered probe with whether the agent's own network was at fault.
+/// Records in the result of an unanswered probe whether the agent's own network was at fault.
 fn mark_cause(sample: &mut Sample, is_excused: bool) {
     if !sample.is_unresponsive() {
         return;
     }
     sample.network = Some(!is_excused);
     if let Some(failure) = sample.failure.as_mut().filter(|_| is_excused) {
-        // Older managers ignore `network`, but they don't blame the target for a `Local` failure.
+        // Older managers ignore the `network` field, so also mark the failure as `Local`, which
+        // they don't blame on the target.
         failure.why = FailureKind::Local;
         let text = format!("no network: {}", failure.text);
         failure.text = truncate(&text, TEXT_LEN_MAX).to_string();

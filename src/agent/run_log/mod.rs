@@ -13,8 +13,8 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::InFlight;
 
-/// Maximum number of agent runs to remember; that many take about 70 KB. A manager remembers the
-/// same number of deleted runs. The shortest runs are forgotten first.
+/// Maximum number of agent runs to remember, which takes about 70 KB. The shortest runs are
+/// forgotten first. A manager uses the same limit for the deleted runs that it remembers.
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);
@@ -30,7 +30,8 @@ pub struct Run {
     pub order: u64,
     /// The last sequence number that is known to have been written.
     pub last: u64,
-    /// Ranges that this process has sent and that are not acknowledged yet.
+    /// The ranges of records that this process has sent, but that managers have not acknowledged
+    /// yet.
     under_way: Vec<InFlight>,
     /// Record ranges that an earlier process had sent, and that were still unacknowledged when it
     /// exited.
@@ -80,8 +81,8 @@ impl RunLog {
         }
     }
 
-    /// Returns whether the caller should save the list now. If so, marks it clean and schedules the
-    /// next save.
+    /// Returns whether the caller should save the list of runs now. If so, marks the list as saved
+    /// and schedules the next save.
     pub fn take_save_due(&mut self, now: Mono) -> bool {
         let is_due = self.is_dirty && now >= self.save_at;
         if is_due {
@@ -91,7 +92,7 @@ impl RunLog {
         is_due
     }
 
-    /// Records that saving the list of runs failed, so that it is retried immediately.
+    /// Records that saving the list of runs failed, so that the save is retried immediately.
     pub fn mark_unsaved(&mut self) {
         self.is_dirty = true;
         self.save_at = Mono(0);

@@ -45,7 +45,7 @@ pub const SYNC_EVERY: Duration = Duration::from_secs(1);
 /// Default for how long a successful probe result may wait to be fsynced. It is longer than for
 /// other records, because each sync writes about 8 KiB and wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
-/// The number of unsynced bytes at which [`SYNC_EVERY`] also applies to successful results.
+/// Once this many bytes are unsynced, successful results are also synced within [`SYNC_EVERY`].
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
 /// Delay between attempts to write to a failing disk.
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
@@ -235,8 +235,8 @@ impl Spool {
         lock(&self.index).bytes()
     }
 
-    /// Returns the disk error, if writes are failing. A disk that only refuses new files is
-    /// detected within a minute.
+    /// Returns the disk error, if writes are failing. If only the creation of new files fails,
+    /// detecting that can take up to a minute.
     pub fn disk_error(&self) -> Option<String> {
         let queue = lock(&self.queue);
         queue.disk_error.as_ref().or(queue.unsaved.as_ref()).cloned()
@@ -322,7 +322,8 @@ impl Spool {
     /// Schedules a sync for the records written so far, unless an earlier one is scheduled.
     fn schedule_sync(&self, appender: &Appender, is_urgent: bool) {
         let mut queue = lock(&self.queue);
-        // The first sync is immediate, because it also saves where the earlier runs ended.
+        // The first sync runs immediately, because it also saves the last sequence numbers of
+        // earlier runs.
         let is_first = queue.durable == 0;
         let is_pressing = is_first || queue.disk_error.is_some() || queue.count > QUEUE_MAX / 2;
         let pause = match appender.unsynced_bytes {

@@ -30,11 +30,11 @@ pub struct Queue {
     oldest_unwritten_at: Mono,
     /// The last sequence number assigned.
     pub last: u64,
-    /// The last record written to a file.
+    /// The sequence number of the last record written to a file.
     pub written: u64,
-    /// The last durable record.
+    /// The sequence number of the last record that has been synced to disk.
     pub durable: u64,
-    /// The last record that may be sent. It never decreases.
+    /// The sequence number of the last record that may be sent to managers. It never decreases.
     ready: u64,
     /// Whether the unwritten records include anything but successful results.
     is_urgent: bool,
@@ -46,8 +46,8 @@ pub struct Queue {
     retry_at: Mono,
     /// The error from the last attempt to save the list of runs, if it failed.
     pub unsaved: Option<String>,
-    /// The range of the newest records if they were dropped because the queue is full, and the time
-    /// at which the first of them was dropped.
+    /// If the newest records were dropped because the queue is full, their sequence numbers and the
+    /// time at which the first one was dropped.
     overflow: Option<(SeqSpan, Wall)>,
     /// The number of records dropped since the start.
     pub dropped: u64,
@@ -136,7 +136,8 @@ impl Queue {
         self.end_overflow();
     }
 
-    /// Removes the lines up to record `last`, which are durable or have reached every manager.
+    /// Removes the lines up to record `last`. These records must have been synced to disk or
+    /// received by every manager.
     pub fn drop_through(&mut self, last: u64) {
         let (count, bytes) = self.lines_through(last);
         if count > 0 {
@@ -172,8 +173,8 @@ pub fn span_of(line: &str) -> SeqSpan {
     record::span(line.as_bytes()).expect("the queue holds only valid lines")
 }
 
-/// Returns `lines`, preceded by a gap if they don't directly follow record `last`. The missing
-/// records left the queue because every manager has them.
+/// Returns `lines`, preceded by a gap record if they don't directly follow record `last`. Any
+/// missing records were removed from the queue because every manager already has them.
 pub fn with_leading_gap(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {

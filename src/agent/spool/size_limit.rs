@@ -23,8 +23,8 @@ use crate::sys::journal::{
 };
 use crate::sys::log;
 
-/// The target number of segment files in a full spool, subject to the segment size bounds below.
-/// Longer segments compact better, because each summary has statistics for every target.
+/// The desired number of segment files in a full spool, subject to the limits on segment size
+/// below. Longer segments compact better, because each summary has statistics for every target.
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -43,8 +43,8 @@ const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records on a full disk, because other programs may take
 /// the freed space.
 const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
-/// The marker written after the text in a reserve file. It makes readers skip the rest of the
-/// partly overwritten line.
+/// The marker that follows the text in a preallocated reserve file. It makes readers skip the
+/// remainder of any older line that the text has partly overwritten.
 const END: &str = "{\"base\":";
 
 /// The spool's size limits, and its preallocated files for use on a full disk.
@@ -59,9 +59,9 @@ pub(super) struct SpaceLimits {
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
-    /// Until this time, old records are kept on a full disk even if no preallocated reserve file is
-    /// available. A restart resets `next_sacrifice`, so a crash loop would otherwise delete one
-    /// segment per start.
+    /// Until this time, old records are not deleted from a full disk, even if no preallocated
+    /// reserve file is available. Without this delay, a crash loop would delete one segment per
+    /// start, because each restart resets `next_sacrifice`.
     grace_until: Mono,
 }
 
@@ -100,11 +100,11 @@ fn is_blank(path: &Path) -> bool {
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
 }
 
-/// Overwrites a whole reserve with filler. If the write fails, the reserve stays out of use until
+/// Overwrites a whole reserve file with filler. If the write fails, the file stays out of use until
 /// the next start.
 ///
-/// Record lines don't identify their run. Any line that remained after the end of a later, shorter
-/// summary would therefore be mistaken for a record of the later run.
+/// Record lines don't identify their run. If a later run wrote a shorter summary to the file, any
+/// old lines after that summary would be mistaken for records of the later run.
 fn erase(path: &Path) {
     let Some(stamp) = files::stamp(path) else {
         return;
@@ -210,8 +210,8 @@ impl Spool {
         (fits || can_wait) && queue.count <= QUEUE_MAX / 2
     }
 
-    /// Frees space until the spool is within its limit. `durable` is the current run's last durable
-    /// record.
+    /// Frees space until the spool is within its size limit. `durable` is the sequence number of
+    /// the current run's last synced record.
     pub(super) fn keep_within_limit(&self, durable: u64) {
         // The lock keeps the writer from freeing space at the same time.
         let room = lock(&self.room);
@@ -281,8 +281,8 @@ impl Spool {
         Ok(true)
     }
 
-    /// Replaces a segment with its summary. No summary crosses `edges`, the boundaries of other
-    /// segments, or includes records that are in flight to a manager.
+    /// Replaces a segment with summary records. No summary crosses the boundary of another segment
+    /// (`edges`), and none includes records that are in flight to a manager.
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
         boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));

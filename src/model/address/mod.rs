@@ -12,7 +12,7 @@ use crate::base::json::text_fields;
 use crate::base::text::QUOTES;
 use crate::base::units::{Host, HostPort, format_duration, parse_duration};
 
-/// The port in the endpoint of a ping target. ICMP has no ports, but older managers reject records
+/// The placeholder port of a ping target. ICMP has no ports, but older managers reject records
 /// whose address lacks one. Nothing connects to this port.
 const PING_PLACEHOLDER_PORT: u16 = 7;
 const DNS_PORT: u16 = 53;
@@ -37,8 +37,8 @@ pub struct TargetAddress {
 text_fields!(TargetAddress);
 
 impl TargetAddress {
-    /// Returns the address of a target. Settings of `kind` that have their own configuration keys
-    /// are not part of the address.
+    /// Returns the address of a target. The address omits any settings of `kind` that have their
+    /// own configuration keys.
     pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
         let mut kind = if kind.uses_tcp() { CheckKind::Tcp } else { kind.clone() };
         match &mut kind {

@@ -6,7 +6,8 @@ use crate::base::keyword::words;
 use crate::model::Wall;
 
 words! {
-    /// A condition, ordered from most to least severe.
+    /// The state that an alert reports for a target, certificate, agent or manager. Variants are
+    /// ordered from most to least severe.
     pub enum Condition {
         Down = "down",
         /// An agent or a manager cannot be reached.
@@ -25,7 +26,7 @@ words! {
         Alive = "alive",
         /// The target is up, or the agent is connected.
         Fine = "fine",
-        /// The subject was removed from the fleet file.
+        /// The target or agent that the alert is about was removed from the fleet file.
         Gone = "gone",
     }
 }
@@ -50,7 +51,7 @@ impl Condition {
         TimedCondition { condition: self, since }
     }
 
-    /// Returns the kind of event that reports this condition of `subject`.
+    /// Returns the kind of alert event that is sent when `subject` enters this condition.
     pub fn event_kind(self, subject: &Subject) -> EventKind {
         match (subject, self) {
             (
@@ -82,8 +83,8 @@ impl TimedCondition {
         self.condition == Condition::Fine
     }
 
-    /// Returns whether the condition differs from `was`, or a certificate has since crossed another
-    /// threshold for expiry warnings.
+    /// Returns whether the condition differs from the earlier condition `was`. A certificate's
+    /// condition also differs if another expiry warning has become due.
     pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

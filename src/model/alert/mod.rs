@@ -45,7 +45,7 @@ words! {
         Certificate = "certificate",
         /// An agent is disconnected, has a problem, or has recovered.
         Agent = "agent",
-        /// A target is up, but not from all locations.
+        /// A target is up overall, but can't be reached from some locations.
         Partly = "partly",
         /// The manager's periodic message that it is still running, or an agent's report that its
         /// manager is unreachable.
@@ -181,7 +181,8 @@ fn check_template(template: &str) -> Result<(), String> {
 pub struct AlertRule {
     pub comment: Option<String>,
     pub name: Name,
-    /// The subscribed kinds of event: sorted, without duplicates and never empty.
+    /// The kinds of event that the receiver subscribes to. The list is sorted, has no duplicates
+    /// and is never empty.
     pub on: Vec<EventKind>,
     /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
@@ -266,14 +267,15 @@ pub enum Subject {
     Target(Name),
     Certificate(Name),
     Agent(Name),
-    /// Whether a target that is up is reachable from all locations.
+    /// The event reports whether a target that is up overall can be reached from all locations.
     Locations(Name),
     Manager(Name),
-    /// Whether an alert receiver accepts messages.
+    /// The event reports whether an alert receiver accepts messages.
     Receiver(Name),
-    /// Whether an export is disabled by a missing variable.
+    /// The event reports whether an export is disabled because an environment variable is missing.
     Export(Name),
-    /// Whether an agent can check the targets that no other agent reports on.
+    /// The event reports whether an agent can check the targets for which no other agent has
+    /// results.
     Coverage(Name),
 }
 
@@ -311,7 +313,7 @@ pub struct AgentView {
     pub why: Option<FailureKind>,
 }
 
-/// A transition of a subject from one condition to another.
+/// A change in the condition of a target, agent or other entity that alerts report on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     pub on: EventKind,
@@ -319,8 +321,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// The number of milliseconds of the previous condition that were not measured or are excluded
-    /// from reports.
+    /// How many milliseconds of the previous condition don't count towards its duration, because
+    /// they were not measured or are excluded from reports.
     pub uncounted_ms: u64,
 }
 
@@ -401,7 +403,8 @@ impl Change {
         }
     }
 
-    /// Returns whether the subject has recovered or was removed from the fleet file.
+    /// Returns whether the entity that this event is about has recovered or was removed from the
+    /// fleet file.
     pub fn is_recovery(&self) -> bool {
         matches!(self.is.condition, Condition::Fine | Condition::Gone | Condition::Alive)
     }

@@ -43,8 +43,8 @@ pub(super) fn read_headers<T>(
         };
         match header {
             Ok(header) => headers.push(header),
-            // Omit the name from the path, because an invalid name may be a whole header, including
-            // a secret value.
+            // Omit the header's name from the error's key path, because an invalid name may be a
+            // whole header line that includes a secret.
             Err(text) => cx.problems.add(*at, cx.path, || text),
         }
     }
@@ -60,8 +60,8 @@ fn write_templates(headers: &[HeaderTemplate], hides_secrets: bool) -> String {
     write_members(&members)
 }
 
-/// Joins members of the form `"key": value` into an object. Without members, the result is the same
-/// as for a missing key.
+/// Joins members of the form `"key": value` into a JSON object. An empty list is serialized in the
+/// same way as an absent setting.
 pub(super) fn write_members(members: &[String]) -> String {
     if members.is_empty() { quote("") } else { format!("{{ {} }}", members.join(", ")) }
 }

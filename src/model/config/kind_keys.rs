@@ -1,5 +1,5 @@
-//! The keys that select a target's kind of check. The fleet file and an agent's configuration share
-//! them.
+//! The configuration keys that select a target's kind of check. They are used both in the fleet
+//! file and in an agent's configuration.
 
 use super::parse_context::ParseContext;
 use super::schema::Keys;

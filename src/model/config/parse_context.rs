@@ -172,8 +172,8 @@ impl<'v> ParseContext<'_, 'v> {
 
     /// Reads this value as a string and converts it with `parse`, reporting any failure.
     ///
-    /// `expected` describes a valid value, for the case that this one is not a string. Errors from
-    /// `parse` should start with "expected".
+    /// `expected` describes a valid value, and is used in the error if this value is not a string.
+    /// Errors from `parse` should start with "expected".
     pub fn string<T>(
         &mut self,
         expected: &str,

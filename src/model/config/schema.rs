@@ -99,8 +99,8 @@ struct WrittenKey {
     always: bool,
 }
 
-/// Maximum number of members read from one object. No valid object has this many, so beyond the
-/// limit only the key names are checked.
+/// Maximum number of members read from one JSON object. No valid object has this many, so for any
+/// further members only the key names are checked.
 const MEMBERS_MAX: usize = 64;
 
 impl<'v> Keys<'_, 'v> {
@@ -165,8 +165,8 @@ impl<'v> Keys<'_, 'v> {
         }
     }
 
-    /// Visits a string that is parsed with [`FromStr`]. `expected` describes a valid value in the
-    /// error for any other JSON type.
+    /// Visits a string that is parsed with [`FromStr`]. If the value is not a string, the error
+    /// uses `expected` to describe a valid value.
     pub fn text<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
@@ -310,15 +310,15 @@ impl<'v> Keys<'_, 'v> {
     }
 }
 
-/// Reads a string that may contain a secret, so that errors must not quote it.
+/// Reads a string that may contain a secret. Error messages never include the value.
 fn read_secret<T: FromStr<Err = String>>(
     cx: &mut ParseContext<'_, '_>,
     expected: &str,
 ) -> Option<T> {
     match cx.value.kind() {
         Kind::String(text) => return text.parse().map_err(|error: String| cx.problem(error)).ok(),
-        // Don't quote a number in the error, because it may be a password that is missing its
-        // quotes.
+        // Leave the number out of the error message, because it may be a password written without
+        // quotation marks.
         Kind::Number(_) => cx.problem(format!("{expected}, found a number")),
         _ => cx.unexpected(expected),
     }
@@ -336,7 +336,8 @@ fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -
 fn read_entries<T: Entry>(cx: &mut ParseContext<'_, '_>, len_max: usize) -> Option<Vec<T>> {
     cx.list(len_max, |item| {
         let entry = item.entry();
-        // One problem rejects the whole configuration, so further entries need not be stored.
+        // A single problem invalidates the whole configuration, so there is no need to store
+        // further entries.
         if item.problems.is_empty() { Some(entry) } else { None }
     })
 }
@@ -424,7 +425,8 @@ fn serialize_redacted<T: Entry>(mut item: T) -> Keys<'static, 'static> {
     keys
 }
 
-/// Serializes each item as pairs of key and JSON value, omitting keys that have their default value.
+/// Serializes each item as a list of `(key, JSON value)` pairs, omitting keys that have their
+/// default value.
 pub fn non_default_members<T: Entry>(
     items: impl Iterator<Item = T>,
 ) -> impl Iterator<Item = Vec<(&'static str, String)>> {

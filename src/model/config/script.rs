@@ -358,7 +358,7 @@ impl RawStep {
     }
 }
 
-/// Visits a key whose value is either one string or a list of strings.
+/// Visits a configuration key whose value is either one string or a list of strings.
 fn visit_patterns(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
     keys.key(name, slot, read_patterns, |patterns| write_patterns(patterns));
 }
@@ -388,7 +388,8 @@ fn read_text(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
     cx.string("text in quotes", parse_text)
 }
 
-/// Decodes the escapes in a text to send or expect, and checks its length.
+/// Decodes the escape sequences in the text of a `send` or `expect` step, and checks the text's
+/// length.
 fn parse_text(text: &str) -> Result<Vec<u8>, String> {
     let bytes = unescape(text)?;
     check_length(&bytes)?;
@@ -427,8 +428,8 @@ pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) 
     keys.text("want", want, "\"open\", \"refused\" or \"closed\"");
 }
 
-/// Reports an IP address that contradicts `family`, and TLS or a script on a port that is expected to
-/// be closed.
+/// Reports two configuration errors: an IP address that contradicts `family`, and the use of TLS or
+/// a script on a port that is expected to be closed.
 pub fn check_port(
     address: &HostPort,
     family: Family,

@@ -14,7 +14,8 @@ pub(crate) use json_field::{JsonField, compact_json};
 use crate::base::keyword::words;
 use crate::base::secret::{HeaderTemplate, Secret, SecretHeader, Template};
 
-/// The headers that are credentials even if their values don't come from the environment.
+/// The HTTP headers that are always treated as credentials, even if their values don't come from
+/// environment variables.
 const CREDENTIAL_HEADERS: [&str; 3] = ["authorization", "proxy-authorization", "cookie"];
 
 words! {
@@ -146,8 +147,9 @@ impl HttpCheck {
         self.body.is_some() || self.body_absent.is_some() || !self.json.is_empty()
     }
 
-    /// Returns whether the check must reach the final page. If not, a redirect to a login page or
-    /// to a location that the agent can't follow is enough to show that the site works.
+    /// Returns whether the check must reach the final page. For a check that is not strict, the
+    /// site also counts as up if it redirects to a login page or to a location that the agent can't
+    /// reach.
     pub(crate) fn is_strict(&self) -> bool {
         !self.status.is_empty() || self.needs_body() || self.has_credentials
     }

@@ -40,9 +40,9 @@ impl ExportRule {
 
     /// Appends a line for each matching result in `record`, and returns the number of lines.
     ///
-    /// `manager_time` converts the agent's timestamps to the manager's clock. `identify` maps a
-    /// target's name at a given time to its current name and its group at that time, or to `None` if
-    /// the result must not be exported.
+    /// `manager_time` converts the agent's timestamps to the manager's clock. Given a target's name
+    /// and a time, `identify` returns the target's current name and the group that it was in at
+    /// that time, or `None` if the result must not be exported.
     pub fn write(
         &self,
         out: &mut String,
@@ -85,8 +85,8 @@ impl ExportRule {
     }
 }
 
-/// Writes one line. `sample` is `None` for a summarised result, which was a success with no further
-/// detail.
+/// Writes one line. `sample` is `None` if the result was reconstructed from a summary record, in
+/// which case it was a success and has no further details.
 fn write_line(out: &mut String, tags: &str, at: Wall, us: u64, sample: Option<&Sample>) {
     let failure = sample.and_then(|sample| sample.failure.as_ref());
     let _ = write!(out, "{tags} up={}i,us={us}i", u8::from(failure.is_none()));

@@ -63,8 +63,8 @@ impl Key {
         base64(&self.secret)
     }
 
-    /// Derives the key for the agent `name` from a master key. An agent's key is returned
-    /// unchanged.
+    /// If this is a master key, derives the key for the agent `name`. If it is already an agent's
+    /// key, returns it unchanged.
     pub fn derive_for_agent(&self, name: &Name) -> Key {
         if self.agent.is_some() {
             return self.clone();

@@ -14,7 +14,7 @@ const WEEK_MS: u64 = 7 * DAY_MS;
 const MINUTE_MS: u64 = 60_000;
 /// The names of the weekdays, starting with Monday.
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
-/// The start of the first Monday after the Unix epoch, which was a Thursday.
+/// The start of the first Monday after the Unix epoch. The epoch itself was on a Thursday.
 const MONDAY_MS: u64 = 4 * DAY_MS;
 
 /// The prefix that makes a pattern match group names.
@@ -113,8 +113,9 @@ pub struct Weekly {
 impl Zone {
     /// Converts a span from local time to UTC.
     ///
-    /// A time that is skipped by a DST transition moves to the transition, and a repeated time
-    /// means its first occurrence. A span that would become empty keeps its duration.
+    /// A time that a DST transition skips is moved to the transition, and a time that occurs twice
+    /// refers to its first occurrence. If the conversion would make the span empty, its original
+    /// duration is kept.
     pub fn span(&self, local: Span) -> Span {
         let from = self.to_utc(local.from);
         let until = self.to_utc(local.until);
@@ -232,7 +233,7 @@ impl fmt::Display for Weekly {
 pub struct Maintenance {
     pub comment: Option<String>,
     pub targets: Vec<Pattern>,
-    /// The weekly schedule, or `None` for a one-off window during `span`.
+    /// The weekly schedule, or `None` for a one-off window, whose times are in `span`.
     pub weekly: Option<Weekly>,
     pub span: Span,
     /// The time zone as written in the fleet file. `None` means UTC.

@@ -58,7 +58,8 @@ impl Tally {
         self.last_ms = self.last_ms.max(sample.at.0);
     }
 
-    /// Counts the results of a summary record, reconstructing them in the same way as reports do.
+    /// Counts the results in a summary record. The individual results are reconstructed in the same
+    /// way as for reports.
     pub fn add_summary(&mut self, sums: &TargetSummary) {
         sums.results().for_each(|(_, us)| self.add_success(us));
         self.last_ms = self.last_ms.max(sums.to.0);

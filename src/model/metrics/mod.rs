@@ -19,7 +19,8 @@ pub type Labels<'a> = Vec<(&'static str, &'a str)>;
 /// The values of one metric, each with an optional extra label that distinguishes it.
 pub type Samples<'a> = Vec<(Option<(&'static str, &'a str)>, f64)>;
 
-/// A family header (see [`Exposition::family`]) and the samples of one item in that family.
+/// The header of a metric family (see [`Exposition::family`]), together with the samples that one
+/// item contributes to the family.
 pub type Metric<'a> = (&'static str, Samples<'a>);
 
 /// A writer for the Prometheus text format.

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-/// Maximum sequence number. At 1,000 records per second it lasts over 8,000 years, and totals over
-/// thousands of runs still fit in a `u64`.
+/// Maximum sequence number. At 1,000 records per second, reaching it takes over 8,000 years. The
+/// sum over thousands of runs still fits in a `u64`.
 pub const SEQ_MAX: u64 = 1 << 48;
 /// Maximum duration of a probe phase in microseconds: one year. Timeouts are at most a week, but
 /// the host may be suspended during a probe.
@@ -18,6 +18,6 @@ pub const SKIPPED_MAX: u64 = u32::MAX as u64;
 pub const SUMMARY_TARGETS_MAX: usize = 100;
 /// Maximum time between the first and the last result of a target in one summary.
 pub const SUMMARY_SPAN_MAX: Duration = Duration::from_secs(1800);
-/// Maximum number of results in one summary. Readers expand every summarised result, so this bounds
-/// their work per line, while an extra line costs the agent little.
+/// Maximum number of results in one summary record. Readers expand every summarised result, so the
+/// limit bounds their work per record. Writing an additional record costs the agent little.
 pub const SUMMARY_RESULTS_MAX: u64 = 2_000;

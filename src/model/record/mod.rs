@@ -29,7 +29,7 @@ pub use summary::{ReconstructedResults, TargetSummary};
 /// Maximum length in bytes of a record, a protocol message or a segment's header line, including
 /// the newline.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
-/// Minimum lateness of a probe, in microseconds, that is worth recording.
+/// A probe's start delay is recorded only if it is at least this many microseconds.
 pub const LATE_US_MIN: u64 = 100_000;
 
 /// Length of the checksum suffix, such as `"c":"9a0c44e1"}`.
@@ -58,9 +58,9 @@ pub enum Body {
     /// The state of the agent's LAN or internet connection changed. Older managers reject unknown
     /// events, so this is written as a `clock` event with an additional key.
     Path { boot: String, up_ms: u64, path: PathState },
-    /// A caveat about a target's successful results, such as a redirect that was not followed. It
-    /// holds until the target's next note or `Began` record, and empty text withdraws it. Like `Path`,
-    /// it is written as a `clock` event.
+    /// A caveat about a target's successful results, such as a redirect that was not followed. The
+    /// caveat applies until the target's next `Note` or `Began` record, and a note with empty text
+    /// withdraws it. Like `Path`, it is written as a `clock` event.
     Note { boot: String, up_ms: u64, target: Name, text: String },
     /// The agent began probing a target.
     Began {
@@ -82,8 +82,8 @@ pub enum Body {
     /// Replaces records `first..=seq`, which no longer exist.
     Gap { first: u64, why: GapReason },
     /// Replaces the ordinary successful results `first..=seq` with statistics, to save space. If a
-    /// period needs several summary records, the first ones hold all of its statistics, and `of` is
-    /// empty in the rest.
+    /// period needs several summary records, the first ones hold all of the statistics, and the
+    /// remaining ones have an empty `of` list.
     Summary { first: u64, of: Vec<TargetSummary> },
 }
 
@@ -145,8 +145,8 @@ impl Record {
         parse_json(line, names).map_err(|error| Damage(error.into()))
     }
 
-    /// Returns whether the record concerns a selected target or the agent as a whole. If the record
-    /// is a summary, the statistics of unselected targets are removed from it.
+    /// Returns whether the record is about a selected target or about the agent as a whole. For a
+    /// summary record, also removes the statistics of unselected targets.
     pub fn retain_targets(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
         match &mut self.body {
             Body::Result(sample) => is_selected(&sample.target),
@@ -332,8 +332,8 @@ pub fn span(line: &[u8]) -> Result<SeqSpan, Damage> {
     Ok(SeqSpan { first, seq })
 }
 
-/// Returns the checksum of `line` if it is the original record `seq`, rather than another record or
-/// a gap or summary that replaced it.
+/// Returns the checksum of `line` if the line is the original record with sequence number `seq`.
+/// Returns `None` for any other record, including a gap or summary that replaced the original.
 pub fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
     if span(line).ok()? != (SeqSpan { first: seq, seq }) {
         return None;

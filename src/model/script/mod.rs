@@ -44,8 +44,8 @@ pub enum Step {
 /// A step that performs a TLS handshake. All later steps are encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StartTls {
-    /// The server name to request and verify, or empty to accept any name. With
-    /// [`CertRule::Trusted`], it defaults to the target's host if that is known.
+    /// The server name to request and verify, or an empty string to accept any name. With
+    /// [`CertRule::Trusted`], an empty name defaults to the target's host, if that is known.
     pub host: String,
     pub cert: CertRule,
 }

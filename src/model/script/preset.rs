@@ -114,8 +114,8 @@ fn smtp() -> Dialogue {
     }
 }
 
-/// Reads a whole SMTP reply (RFC 5321, 4.2). Every line starts with the code, and in the last one a
-/// space or the end of the line follows it.
+/// Reads a whole SMTP reply (RFC 5321, 4.2). Every line starts with the reply code. On the last
+/// line, the code is followed by a space or the end of the line.
 fn smtp_reply(code: &str) -> Vec<Step> {
     let last_line = [format!("{code} "), format!("{code}\r")];
     vec![line_starts_with(&last_line, NEGATIVE_REPLIES), rest_of_line()]
@@ -129,10 +129,11 @@ fn ftp() -> Dialogue {
     }
 }
 
-/// Reads a whole FTP reply (RFC 959, 4.2), which may follow a preliminary one such as 120.
+/// Reads a whole FTP reply (RFC 959, 4.2), which may follow a preliminary reply such as 120.
 ///
-/// Only the first and the last line of a reply start with its code. The lines between them are free
-/// text, so a line that starts with 4 or 5 is a refusal only before the code has arrived.
+/// Only the first and the last line of a reply start with the reply code. The lines between them
+/// are free text, so a line that starts with 4 or 5 counts as a refusal only if the expected code
+/// has not arrived yet.
 fn ftp_reply(code: &str) -> Vec<Step> {
     let last_line = Expect {
         start: patterns(&[" ", "\r"]),
@@ -142,8 +143,8 @@ fn ftp_reply(code: &str) -> Vec<Step> {
     vec![line_starts_with(&[code], NEGATIVE_REPLIES), Step::Expect(last_line), rest_of_line()]
 }
 
-/// Reads the server's version, which other lines may precede (RFC 4253, 4.2). Version 1.99 means
-/// that the server supports both protocols (section 5.1).
+/// Reads the server's version line, which may come after other lines (RFC 4253, 4.2). Version 1.99
+/// means that the server supports both SSH 1 and SSH 2 (section 5.1).
 fn ssh() -> Dialogue {
     let version = line_starts_with(&["SSH-2.0-", "SSH-1.99-"], &["SSH-1.3-", "SSH-1.5-"]);
     Dialogue { greeting: vec![version], ..Dialogue::default() }
@@ -181,16 +182,19 @@ fn redis() -> Dialogue {
     Dialogue { session: vec![send(b"PING\r\n"), starts_with(&replies)], ..Dialogue::default() }
 }
 
-/// Reads a greeting of protocol 10 and logs in. The server counts connections that end before the
-/// login, and eventually blocks their host (`max_connect_errors`).
+/// Reads the server's greeting (protocol version 10) and logs in. The login is needed because the
+/// server counts connections that end without one, and eventually blocks the client's host
+/// (`max_connect_errors`).
 fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
     let login_number = if is_upgraded { 2 } else { 1 };
     let reply_number = login_number + 1;
     let reply = Expect {
-        // An error such as "Access denied", a switch to another authentication method, or success.
+        // Accept any of these replies: success, a switch to another authentication method, or an
+        // error such as "Access denied".
         anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
-        // The server reports these errors only after the login. Rejected patterns must match from
-        // the first byte, so they include the length of the packet with its English message.
+        // The server reports these errors only after the login. A rejected pattern must match from
+        // the first byte, so each pattern starts with the packet length, which assumes an English
+        // error message.
         reject: patterns(&[
             // 1040: Too many connections
             [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
@@ -242,8 +246,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
     let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;
     let startup = [&len.to_be_bytes(), POSTGRES_VERSION, parameters.as_bytes()].concat();
 
-    // AuthenticationOk is not enough, because PostgreSQL enforces the reserved-connection limit
-    // only after authentication.
+    // Receiving AuthenticationOk is not enough, because PostgreSQL can still reject the user
+    // afterwards if only reserved connection slots are free.
     let reply = Expect {
         // A request for a plain password, an MD5 hash, GSSAPI or SSPI.
         start: patterns(&[
@@ -353,8 +357,8 @@ pub fn mysql_starttls() -> Vec<u8> {
     mysql_packet(1, &mysql_client_header(true))
 }
 
-/// Returns the payload of a login without a password, which names this program. A server that wants
-/// another authentication plugin asks for it in its reply.
+/// Returns the payload of a login packet that has no password and identifies this program as the
+/// client. If the server wants another authentication plugin, it says so in its reply.
 pub fn mysql_login(user: &str, with_tls: bool) -> Vec<u8> {
     let rest = b"\0\0mysql_native_password\0\x14\x0cprogram_name\x06tcpmon";
     [&mysql_client_header(with_tls)[..], user.as_bytes(), rest].concat()

@@ -96,7 +96,7 @@ pub struct Charts {
 /// The most recent bars of a series, with `N` values per bar.
 #[derive(Debug, Clone)]
 struct Bars<const N: usize> {
-    /// The index of the bar `newest`, counting from the Unix epoch.
+    /// The number of the newest bar, counting bars from the Unix epoch.
     number: u32,
     newest: [u32; N],
     /// The earlier bars, newest first. Each value is a delta from the previous bar, usually one
@@ -202,8 +202,8 @@ fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
 struct Latencies {
     /// The medians of completed bars. The newest bar's median is computed from `sample` on demand.
     medians: Bars<1>,
-    /// Every `2^halved`-th latency of the newest bar. When the array fills up, half of it is
-    /// discarded.
+    /// A sample of the newest bar's latencies, in which one in every `2^halved` is kept. When the
+    /// array fills up, half of it is discarded.
     sample: [u16; SAMPLE_MAX],
     len: u8,
     halved: u8,
@@ -248,7 +248,7 @@ impl ResultAccumulator for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
         let lost = u32::from(answered_us.is_none());
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
-            // Most results in a long history are too old for the shorter series.
+            // Most results in a long history are too old for the charts that cover a short period.
             if series.covers(at, now) {
                 bars.update(series, at, |bar| *bar = [bar[0] + 1, bar[1] + lost]);
             }

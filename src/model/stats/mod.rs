@@ -154,7 +154,7 @@ pub trait ResultAccumulator: Default {
     /// a summary.
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, is_estimate: bool);
 
-    /// Records how many of a probe's connections or requests lost a packet.
+    /// Records how many of a probe's connections or requests were affected by packet loss.
     fn add_loss(&mut self, _loss: Ratio) {}
 }
 
@@ -179,7 +179,8 @@ impl Ratio {
         self.scaled(1_000_000).map_or(f64::NAN, |part| part as f64 / 1e6)
     }
 
-    /// Returns the complement in hundredths of a percent, rounded up so that any loss is visible.
+    /// Returns one minus the ratio, in hundredths of a percent. The result is rounded up so that
+    /// any loss is visible.
     pub fn missing(self) -> Option<u64> {
         self.hundredths().map(|part| 10_000 - part)
     }

@@ -133,7 +133,8 @@ fn ask_over_udp(
     Err(io::ErrorKind::TimedOut.into())
 }
 
-/// Converts the error of a UDP exchange. Fails if the cause is a lack of resources on this host.
+/// Converts an I/O error from a UDP query into a probe failure. Returns `Err` instead if this host
+/// has run out of resources.
 fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<Failure, String> {
     // For IPv6, this error means that the host has no address to send from.
     if addr.is_ipv6() && error.kind() == io::ErrorKind::AddrNotAvailable {

@@ -38,7 +38,7 @@ struct Table {
     /// rename.
     entries: BTreeMap<SecretHash, Entry>,
     /// How far the host's uptime is ahead of the monotonic clock. The difference grows while the
-    /// host is suspended.
+    /// host is suspended, because only the uptime keeps running.
     uptime_lead: Duration,
     error_log: LogLimit,
 }
@@ -55,7 +55,7 @@ struct Entry {
 /// The result of a heartbeat request whose secret matches a target.
 pub(crate) struct Receipt {
     pub target: Name,
-    /// Whether the target's result has changed, and should be recorded right away.
+    /// Whether the target's result has changed and should be recorded right away.
     pub has_news: bool,
 }
 
@@ -78,8 +78,8 @@ impl Inbox {
         Inbox { dir, has_listener: AtomicBool::new(false), table: Mutex::default() }
     }
 
-    /// Sets whether this process accepts HTTP requests. If it doesn't, a missed heartbeat is not an
-    /// outage.
+    /// Sets whether this process accepts HTTP requests. If it doesn't, an overdue heartbeat is not
+    /// counted as an outage.
     pub fn set_has_listener(&self, has_listener: bool) {
         self.has_listener.store(has_listener, Ordering::Relaxed);
     }
@@ -208,7 +208,8 @@ impl Inbox {
 /// zero.
 pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
     let failure = request.heartbeats.poll(heartbeat);
-    // A timeout with a nonzero `tries` would suggest that the agent has lost its network.
+    // Report zero attempts for a failure, because a timeout after any attempt would suggest that
+    // the agent has lost its network.
     let tries = u32::from(failure.is_none());
     Sample { failure, tries, ..start_sample(request.target, request.due) }
 }

@@ -28,10 +28,10 @@ use content::ContentError;
 use navigation::{Navigation, Next, Obstacle, Verdict};
 use redaction::redact;
 
-/// Maximum number of unneeded body bytes that are read so that the connection can end without a
-/// reset. Larger bodies are cut off, because many agents are on metered links.
+/// Maximum number of unneeded body bytes to read and discard so that the connection can close
+/// without a TCP reset. Larger bodies are cut off, because many agents are on metered links.
 const DRAIN_BYTES_MAX: usize = 32 * 1024;
-/// Maximum number of bytes that are quoted from a response in another protocol.
+/// Maximum number of bytes to quote in an error message when the response is not HTTP.
 const EXCERPT_BYTES_MAX: usize = 40;
 
 /// Runs a scheduled probe, and closes its last connection gracefully.
@@ -91,7 +91,8 @@ pub(crate) fn probe_once(
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
     sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
-    // Without a DNS time, a local failure would be taken to mean that no name server responds.
+    // Set the DNS time, because managers take a local failure without one to mean that no name
+    // server responded.
     sample.phases.dns = Some(0);
     sample
 }
@@ -105,8 +106,9 @@ struct Chain<'a> {
 }
 
 impl Chain<'_> {
-    /// Sends requests until there is a verdict, starting on the connection in `result`. Their
-    /// durations are added to the sample, excluding the time spent closing connections.
+    /// Sends requests and follows redirects until the check passes or fails, starting on the
+    /// connection in `result`. The requests' durations are added to the sample, excluding the time
+    /// spent closing connections.
     fn follow(&mut self, result: &mut HttpResult) -> Result<Verdict, String> {
         while let Some(open) = &mut result.connection {
             let began = clock::mono();
@@ -173,8 +175,8 @@ impl Chain<'_> {
         }
     }
 
-    /// Replaces the connection in `result` with one for the current URL. Returns a verdict if that
-    /// is not possible.
+    /// Replaces the connection in `result` with a connection to the current URL. If that is not
+    /// possible, returns the final result of the check.
     fn reconnect(&self, result: &mut HttpResult) -> Result<Option<Verdict>, String> {
         let ProbeRequest { resolver, reach, target, retries, .. } = self.request;
         let mut certificate = Vec::new();
@@ -199,7 +201,8 @@ impl Chain<'_> {
             return Ok(None);
         };
         if hop.address.host != target.address.host {
-            // The server chose this host name, so it may repeat a secret.
+            // The host name came from the server's redirect, so it may contain a secret from our
+            // request.
             failure.text = redact(self.check, &failure.text);
         }
         let verdict = match failure.why {
@@ -236,7 +239,7 @@ impl Chain<'_> {
         !addrs.is_empty() && usable.all(|addr| reach.denial_reason(addr.ip()).is_some())
     }
 
-    /// Ends the probe with a failure of the current connection.
+    /// Ends the probe because the current connection has failed.
     fn fail(&self, failure: Failure) -> Next {
         let failure = with_address(&self.navigation.endpoint(), failure);
         // In TLS 1.3, a server demands a client certificate only after the client's handshake is done.

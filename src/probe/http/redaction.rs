@@ -18,7 +18,8 @@ pub(super) fn redact(check: &HttpCheck, text: &str) -> String {
     let mut secrets = Vec::new();
     for header in &check.headers {
         let value = header.value.expose();
-        // In `id:key`, the key is a word of its own. The rest of a URL after its scheme is not.
+        // In a value such as `id:key`, also redact the key by itself. This doesn't apply if the
+        // colon ends a URL's scheme.
         let key = value.rsplit(':').next().filter(|key| !key.starts_with("//"));
         let words = value.split([' ', ',', ';', '=', '"']).chain([value]).chain(key);
         secrets.extend(words.filter(|word| word.len() >= SECRET_BYTES_MIN).map(str::to_string));

@@ -20,8 +20,8 @@ pub(super) enum Reference {
 /// Counts of the distinct addresses or networks that have stopped responding, or may still respond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number of addresses or networks that have stopped responding since any of them last
-    /// responded.
+    /// The number of addresses or networks that have stopped responding since the most recent
+    /// response from any of them.
     pub silent: usize,
     /// The number of addresses or networks from which a response may still arrive.
     pub awaited: usize,
@@ -30,7 +30,7 @@ pub(super) struct Tally {
 /// Everything that the agent has observed since an unanswered probe started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Evidence {
-    /// Whether the probe went to a public address.
+    /// Whether the probe was sent to a public IP address.
     pub is_public: bool,
     /// Whether a public address has responded.
     pub has_public_answer: bool,
@@ -120,8 +120,8 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
     }
 }
 
-/// Returns whether too many addresses or networks are silent for it to be a coincidence, or `None`
-/// if that depends on responses that may still arrive.
+/// Returns whether so many addresses or networks have stopped responding that it can't be a
+/// coincidence. Returns `None` if the answer depends on responses that may still arrive.
 fn is_widespread(tally: Tally) -> Option<bool> {
     if tally.silent + tally.awaited < WIDESPREAD_MIN {
         return Some(false);

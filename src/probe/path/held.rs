@@ -35,8 +35,8 @@ pub(super) struct Held<T> {
     /// The brief network outage during which the probe started, if any. If there were two, this is
     /// the one that ended last.
     interruption: Option<Interruption>,
-    /// The number of later results that were queued behind this one when the target was last
-    /// rechecked.
+    /// How many later results of the same target were waiting behind this one when the target was
+    /// last probed again.
     rechecked_at: Option<usize>,
 }
 
@@ -61,8 +61,8 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the start time of the earliest held-back, unanswered probe that started after
-    /// `after`. Only probes of addresses in `scope` or farther away are considered.
+    /// Returns the start time of the earliest unanswered probe that started after `after` and whose
+    /// result is held back. Only probes of addresses in `scope` or farther away are considered.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -76,7 +76,8 @@ impl<T> PathMonitor<T> {
         failures.map(|held| held.started).min()
     }
 
-    /// Records a new result at once if its cause is obvious, and otherwise holds it.
+    /// Records a new probe result at once if its cause is obvious. Otherwise holds it back until
+    /// the cause is known.
     pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>, now: Mono) {
         if !self.held.contains_key(&target) {
             if let Some(is_excused) = self.obvious_verdict(target, &held) {
@@ -119,8 +120,8 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Records the held-back results whose cause is now known, and requests extra probes to find
-    /// the cause of newly held ones.
+    /// Records the held-back probe results whose cause is now known. For newly held-back results,
+    /// requests extra probes to find the cause.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
@@ -185,8 +186,8 @@ impl<T> PathMonitor<T> {
             }
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
             None => {
-                // A later probe that overlapped the network outage proves nothing either, so probe
-                // the target once more.
+                // If a later probe also overlapped the network outage, it says nothing about the
+                // target, so probe the target once more.
                 if held.rechecked_at != Some(later.len()) {
                     held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));

@@ -32,13 +32,13 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations, whose cost is proportional to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
 /// How often the network's state is evaluated while probe results are held back. It is also the
-/// minimum time between test requests to managers.
+/// minimum time between the requests that test the connections to managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the agent refrains from guessing that its internet connection is down after a manager
 /// has overruled such a guess.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
-/// The interval at which an ongoing fault is recorded again. It must be less than the one hour of
-/// history that a manager reads before a report's window.
+/// How often an ongoing network fault is recorded again. The interval must be under an hour,
+/// because a report reads only one hour of history from before its period.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 /// After a router has missed this many pings, other hosts are probed early to test the network.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
@@ -69,7 +69,8 @@ impl Findings {
     }
 }
 
-/// The state of the agent's network, which must be sent to managers as soon as it changes.
+/// A summary of the state of the agent's network. Any change to it must be sent to managers
+/// immediately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct PathSummary {
     pub findings: Findings,
@@ -118,17 +119,18 @@ struct Interruption {
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// The start time of the latest request whose response proved that this network segment works.
+    /// The start time of the latest request whose response proved that this part of the network
+    /// (the LAN or the internet connection) works.
     answered: Option<Mono>,
     fault: Option<Fault>,
-    /// The fault that will be declared unless a response arrives.
+    /// A suspected network fault, which will be declared unless a response arrives.
     suspected: Option<Fault>,
     /// When the latest fault ended.
     recovered: Mono,
     interruption: Option<Interruption>,
     /// The end time of the latest brief outage that has been reported.
     reported_until: Mono,
-    /// Whether other hosts should be probed at the next evaluation.
+    /// Whether the next evaluation should probe other hosts to test the network.
     wants_witnesses: bool,
 }
 
@@ -164,8 +166,8 @@ pub(crate) struct PathMonitor<T> {
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// The earliest time for the next test request to managers, and whether such a request is
-    /// waiting.
+    /// The earliest time at which the connections to managers may be tested again, and whether such
+    /// a test is pending.
     query_at: Mono,
     wants_query: bool,
     /// When the next evaluation is due, and the earliest time at which it may run.
@@ -223,8 +225,8 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the state of the target at `index`, and returns its held-back results. Set
-    /// `is_evidence` if probing the target now at that index can show whether the network works.
+    /// Resets the state of the target at `index`, and returns its held-back results. `is_evidence`
+    /// says whether probes of the target that now has this index can show that the network works.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -253,8 +255,8 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Updates a target's state. Returns the probed address if the probe reveals anything about the
-    /// network.
+    /// Updates a target's state from a probe result. Returns the probed address if the result
+    /// reveals anything about the network.
     fn update_peer(&mut self, observation: Observation) -> Option<Address> {
         let Observation { target, ip, response, started } = observation;
         let peer = self.peers.target(target)?;
@@ -345,8 +347,8 @@ impl<T> PathMonitor<T> {
         }
         match ping.purpose {
             Purpose::Outer if has_replied => {
-                // If the outage was inferred from unresponsive hosts, it lies beyond this router,
-                // so a reply from the router doesn't end it.
+                // If the outage was inferred from unresponsive hosts, the fault lies beyond this
+                // router, so a reply from the router doesn't end the outage.
                 let fault = self.line.fault.or(self.line.suspected);
                 if fault.is_some_and(|fault| is_measured(fault.evidence)) {
                     self.end_fault(AddressScope::Public, ping.sent, now);
@@ -446,7 +448,8 @@ impl<T> PathMonitor<T> {
         address.scope == AddressScope::Public && self.reach.denial_reason(address.ip).is_none()
     }
 
-    /// Ensures that the destination of the pings is still the address of a target or manager.
+    /// Ensures that the pings that test the routers are still sent towards the address of a current
+    /// target or manager.
     fn choose_destination(&mut self) {
         self.peers.expire_contacts(self.line.answered.unwrap_or_default());
         let peers = &self.peers;
@@ -531,7 +534,8 @@ impl<T> PathMonitor<T> {
     ) -> Evidence {
         let is_public = scope == AddressScope::Public;
         let has_public_answer = self.line.answered >= Some(started);
-        // Responses from before the path appeared to fail don't help to locate the failure.
+        // Ignore responses from before the network appeared to fail, because they don't help to
+        // locate the failure.
         let mut since = started;
         if is_public && self.references.outer_state(started) == Reference::Silent {
             since = since.max(self.references.outer.first_miss);
@@ -578,7 +582,7 @@ impl<T> PathMonitor<T> {
         self.part_mut(scope).suspected = self.fault_of(scope, decide(&worst_case), censuses);
     }
 
-    /// Returns the fault on the path to `scope` that `verdict` implies, if any.
+    /// Returns the LAN or internet fault that `verdict` implies for addresses in `scope`, if any.
     fn fault_of(
         &self,
         scope: AddressScope,
@@ -609,8 +613,8 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Don't ping early once pings are being missed. The extra pings could exceed the router's
-        // rate limit, and so cause the three misses themselves.
+        // Don't send extra pings once a router has missed one. They could exceed the router's rate
+        // limit, and so cause the three missed replies that indicate an outage.
         let references = &mut self.references;
         let point =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };

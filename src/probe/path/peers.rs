@@ -69,7 +69,7 @@ struct ContactPeer {
     active_at: Mono,
 }
 
-/// The period that a [`Census`] covers.
+/// The time period over which a [`Census`] counts responding and unresponsive hosts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
     /// The start time of the latest request that any of the counted hosts answered.
@@ -79,13 +79,14 @@ pub(super) struct Period {
     pub now: Mono,
 }
 
-/// A summary of which hosts are responding, among those in a given address scope or farther away.
+/// Counts of the responding and unresponsive hosts that are in a given address scope, such as the
+/// LAN, or farther away.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// The start of the first failed probe since any host last responded, even if the failed host
-    /// was already unresponsive.
+    /// The start time of the first failed probe since the last response from any host. Probes of
+    /// hosts that were already unresponsive count too.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -135,8 +136,9 @@ impl Peers {
         self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
     }
 
-    /// Forgets the managers and remote agents that had been inactive for [`CONTACT_LIFETIME`] at
-    /// `answered`, the time of the latest response from a public address.
+    /// Forgets inactive managers and remote agents. One counts as inactive if it had been silent
+    /// for [`CONTACT_LIFETIME`] at `answered`, the time of the latest response from a public
+    /// address.
     pub fn expire_contacts(&mut self, answered: Mono) {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
@@ -220,9 +222,9 @@ impl Peers {
         census
     }
 
-    /// Chooses targets at or beyond `scope` whose response would show that the network works,
-    /// starting at the index `start`. Targets outside the networks of the failed targets come
-    /// first.
+    /// Chooses targets whose response would show that the network works, among those in `scope` or
+    /// farther away. The search starts at index `start`, and prefers targets outside the networks
+    /// of the failed targets.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -260,10 +262,11 @@ impl Peers {
     }
 }
 
-/// The intermediate state of a [`Census`].
+/// The running totals that are used while computing a [`Census`] of responding hosts.
 #[derive(Default)]
 struct Count {
-    /// The peers that have stopped responding since the last response, and when.
+    /// The hosts that have stopped responding since the last response from any host, each with the
+    /// time at which it stopped.
     silent: Vec<(Mono, IpAddr)>,
     awaited: Vec<IpAddr>,
     /// The number of targets whose address is not known yet.
@@ -272,8 +275,8 @@ struct Count {
 }
 
 impl Count {
-    /// Adds a host that has failed since any host last responded. Returns whether the added host
-    /// was responsive until that last response.
+    /// Adds a host that has failed since the most recent response from any host. Returns whether
+    /// the added host was still responsive at the time of that response.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);
@@ -302,7 +305,8 @@ impl Count {
 
         let mut is_any_awaited = false;
         for ip in &self.awaited {
-            // Another port of a silent host is unlikely to respond.
+            // If one port of a host doesn't respond, its other ports are unlikely to respond
+            // either.
             is_any_awaited = is_any_awaited || self.silent.iter().all(|(_, silent)| silent != ip);
             addresses.insert(*ip);
             networks.insert(network_of(*ip));
@@ -326,7 +330,8 @@ impl Count {
     }
 }
 
-/// A set that stops growing at [`WIDESPREAD_MIN`] addresses, because more make no difference.
+/// A set of addresses that stops growing at [`WIDESPREAD_MIN`] entries, because that many are
+/// enough to indicate a network outage.
 #[derive(Default)]
 struct Distinct(Vec<IpAddr>);
 

@@ -30,8 +30,8 @@ const TTL_MAX: u64 = 8;
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
-/// The positions of the gateway and the ISP's router on the route to the internet. They are saved,
-/// so that an agent that restarts during an outage can still ping them.
+/// The hop counts of the gateway and the ISP's router on the route to the internet. They are saved
+/// so that an agent that restarts during an outage can still ping these routers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Route {
     pub outer_ttl: u64,
@@ -166,11 +166,12 @@ pub(super) struct ReferencePoints {
     /// The earliest time at which another round of pings may be sent ahead of schedule.
     early_round_at: Mono,
     search: Option<Search>,
-    /// After this time, the next response from a public address starts a new search for the ISP's
+    /// The time after which any response from a public address starts a new search for the ISP's
     /// router. `None` if the known route is up to date.
     search_at: Option<Mono>,
     search_delay: Duration,
-    /// The address towards which the last router search sent its pings, if that search failed.
+    /// If the last search for the ISP's router failed, the address towards which that search sent
+    /// its pings.
     failed_destination: Option<IpAddr>,
 }
 
@@ -216,8 +217,8 @@ impl ReferencePoints {
         if self.is_in_use() { self.outer.state(since) } else { Reference::Missing }
     }
 
-    /// Changes the address towards which pings are sent. The known router positions stay in use
-    /// until a new search has checked them.
+    /// Changes the address towards which the TTL-limited pings are sent. The routers' known hop
+    /// counts stay in use until a new search has checked them.
     pub fn set_destination(&mut self, destination: Option<IpAddr>) {
         self.destination = destination;
         self.search_at.get_or_insert(Mono(0));
@@ -241,8 +242,8 @@ impl ReferencePoints {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // The last search towards this address failed, perhaps because it is on the local
-            // network, so give other addresses a head start.
+            // The last search towards this address failed, perhaps because the address is on the
+            // local network. Wait longer, so that other addresses are tried first.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due

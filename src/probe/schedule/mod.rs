@@ -32,15 +32,15 @@ use rate_limit::{PortLoad, Ports};
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
 /// The shortest period over which the first probes of new targets are spread. With many targets,
-/// the period is [`FIRST_APART`] per target.
+/// the period grows to [`FIRST_APART`] times the number of targets.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
-/// How late a scheduled probe may start. It is skipped if it is later than this or than half its
-/// interval.
+/// The maximum delay with which a scheduled probe may start. A probe is skipped if its delay
+/// exceeds this limit or half of its interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
 
-/// The assumed duration of a recheck (an extra probe that confirms a change), unless its timeout is
-/// shorter or the last probe took longer.
+/// The assumed duration of a recheck (an extra probe that confirms a change). The estimate is
+/// lowered if the target's timeout is shorter, and raised if its last probe took longer.
 const RECHECK_TAKES: Duration = Duration::from_secs(3);
 
 /// A probe that is due.
@@ -79,8 +79,8 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether `due` is a time slot that this target reserved while probes of its port are backing
-    /// off.
+    /// Whether `due` is a time that this target reserved while connections to its port are slowed
+    /// down to let a firewall ban expire.
     has_turn: bool,
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
@@ -93,10 +93,11 @@ pub struct Schedule {
     /// The targets' slots. A target keeps its index until it is removed. The list never shrinks,
     /// because a running job may refer to any index.
     slots: Vec<Option<Slot>>,
-    /// Due times with their slots' indices. An entry that differs from its slot's `due` is obsolete.
+    /// The due times of probes, each with the index of its target's slot. An entry is obsolete if
+    /// its time no longer matches the slot's `due`.
     due: BinaryHeap<Reverse<(Mono, usize)>>,
-    /// The earliest time at which another target may be probed early because of an unresponsive
-    /// one.
+    /// The earliest time at which an unresponsive target may trigger an early probe of another
+    /// target.
     others_at: Mono,
 
     ports: Ports,
@@ -136,8 +137,8 @@ impl Schedule {
             added.push(target);
         }
 
-        // Emit the end events first, so that a renamed target ends before it starts under its new
-        // name.
+        // Emit the events for removed targets first, so that a renamed target's old name ends
+        // before its new name begins.
         self.events.extend(old_slots.iter().flatten().map(|slot| ended_event(&slot.target)));
         let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
@@ -249,12 +250,13 @@ impl Schedule {
         let Some(slot) = &self.slots[job.slot] else {
             return false;
         };
-        // A target that was removed and added again has a different phase.
+        // Compare the schedule offset (`phase`) too, because it changes if a target is removed and
+        // added again.
         slot.due.is_none() && slot.phase == job.phase && has_same_probe(&slot.target, &job.target)
     }
 
-    /// Records how the port responded to a job that connected `tries` times. Returns whether that
-    /// reveals a connection rate limit.
+    /// Records how the port responded to a probe that made `tries` connection attempts. Returns
+    /// whether the response reveals a connection rate limit.
     pub(crate) fn record_connect(
         &mut self,
         job: &Job,
@@ -278,8 +280,8 @@ impl Schedule {
         self.ports.record(port, outcome, now)
     }
 
-    /// Ends the backoff on a port that accepts connections again, and makes all of its waiting
-    /// targets due now.
+    /// Resumes normal probing of a port that accepts connections again, and makes all of its
+    /// waiting targets due now.
     fn end_backoff(&mut self, port: PortLoad, now: Mono) {
         for index in 0..self.slots.len() {
             let Some(slot) = &mut self.slots[index] else { continue };
@@ -388,8 +390,8 @@ impl Slot {
         }
     }
 
-    /// Records a result, and returns when to confirm it with an extra probe (a recheck) before the
-    /// next regular probe at `tick`, if at all.
+    /// Records a result. If an extra probe (a recheck) should confirm it before the next regular
+    /// probe at `tick`, returns the time of that recheck.
     ///
     /// Rechecks follow a result that differs from the previous one, or a first result that is a
     /// failure. A recheck is omitted if it could still be running at `tick`.
@@ -414,12 +416,14 @@ impl Slot {
         if self.is_backing_off {
             return 0;
         }
-        // Rechecks are more informative than retries, so they take priority.
+        // Extra probes that confirm a state change (rechecks) are more informative than retries, so
+        // they get the spare connections first.
         let budget = ports.budget(port, now).saturating_sub(self.target.recheck.times as usize);
         budget.min(self.target.retries as usize) as u32
     }
 
-    /// Returns whether the target was refused often enough to be down, on a port that may have banned us.
+    /// Returns whether to slow down the target's probes: it has been refused often enough to count
+    /// as down, and a firewall may have banned this agent.
     fn needs_backoff(&self, ports: &Ports, now: Mono) -> bool {
         let is_confirmed =
             self.refusals >= rate_limit::FAILURES_MIN.max(self.target.recheck.times + 1);

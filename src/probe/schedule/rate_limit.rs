@@ -20,16 +20,17 @@ use crate::model::Mono;
 
 /// Maximum number of connections that a limited port accepts within [`WINDOW`].
 const CONNECTIONS_MAX: usize = 5;
-/// The period over which a firewall counts connections, plus a second of margin.
+/// The period over which a firewall counts connections, plus a one-second margin.
 pub(super) const WINDOW: Duration = Duration::from_secs(31);
-/// The time between connections during backoff. It is just over half the window, so that at most
-/// two connections fall within any window.
+/// The time between connections while waiting for a firewall ban to expire. It is just over half of
+/// the firewall's counting window, so that no window contains more than two connections.
 pub(super) const BACKOFF: Duration = Duration::from_secs(16);
 /// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
 /// at full speed.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a port that is probed faster than the limit must fail before backoff starts. The delay
-/// exists because the user chose a short interval to measure short outages precisely.
+/// How long a port must keep failing before its probes slow down, if they normally exceed the
+/// firewall's rate limit. The delay exists because the user chose a short interval to measure short
+/// outages precisely.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
 /// How long probes are slowed down when a port's rate limit is first detected. The duration doubles
 /// each time the limit is detected again.
@@ -39,13 +40,13 @@ const PACED_MAX: Duration = Duration::from_secs(86_400);
 /// How a port responded to a probe's attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectOutcome {
-    /// The port accepted the connection, or was closed as the target expects.
+    /// The port accepted the connection, or the port was closed and is expected to be.
     Accepted,
     Refused,
     Failed,
 }
 
-/// A server port, and how often all of its targets together connect to it.
+/// A server port, and the combined rate at which the agent connects to it for all targets.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PortLoad {
     /// A hash of host and port.
@@ -61,13 +62,13 @@ impl PortLoad {
         self.probes += WINDOW.as_millis().div_ceil(interval.as_millis().max(1)) as u32;
     }
 
-    /// Returns whether the regular probes alone exceed the limit.
+    /// Returns whether the regular probes alone exceed the firewall's presumed connection limit.
     fn is_fast(self) -> bool {
         self.probes as usize > CONNECTIONS_MAX
     }
 
-    /// Returns whether the regular probes alone could prolong a ban, during which each probe counts
-    /// twice.
+    /// Returns whether the regular probes alone could prolong a firewall ban. During a ban, the
+    /// firewall counts each probe twice.
     fn can_renew_ban(self) -> bool {
         2 * self.probes as usize > CONNECTIONS_MAX
     }
@@ -93,7 +94,8 @@ impl RecentConnections {
         self.0.len() - self.0.partition_point(|at| now.since(*at) >= WINDOW)
     }
 
-    /// Returns when one more connection fits within the limit, or `None` if it always does.
+    /// Returns when the rate limit next allows a connection, or `None` if the limit has not been
+    /// reached.
     fn has_capacity_at(&self) -> Option<Mono> {
         let blocking = self.0.len().checked_sub(CONNECTIONS_MAX)?;
         Some(self.0[blocking].after(WINDOW))
@@ -104,7 +106,7 @@ impl RecentConnections {
 struct Port {
     /// The recent connections that were made for retries and rechecks.
     extra: RecentConnections,
-    /// The probes as a firewall counts them, with each failed probe counted twice.
+    /// The recent probes as a firewall would count them: each failed probe counts twice.
     counted: RecentConnections,
     last_probe: Mono,
     last_failure: Mono,
@@ -114,11 +116,13 @@ struct Port {
     /// Whether the current failures began just as the number of connections reached the firewall's
     /// presumed limit.
     seems_limited: bool,
-    /// Whether the port has accepted more connections than the limit allows.
+    /// Whether the port has accepted more connections than the presumed rate limit allows, which
+    /// shows that it has no such limit.
     is_unlimited: bool,
     paced_for: Duration,
     paced_until: Mono,
-    /// The earliest unreserved time for a connection during backoff.
+    /// The earliest time at which another connection can be scheduled while probes of the port are
+    /// slowed down.
     next_turn: Mono,
 }
 
@@ -171,7 +175,7 @@ impl Ports {
         (now < port.paced_until && now < until).then_some(until)
     }
 
-    /// Returns whether targets that this port keeps refusing have to back off.
+    /// Returns whether to slow down the probes of targets that this port keeps refusing.
     pub fn needs_backoff(&self, load: PortLoad, now: Mono) -> bool {
         let Some(port) = self.0.get(&load.id) else {
             return false;
@@ -182,8 +186,8 @@ impl Ports {
         !load.is_fast() || now.since(port.failing_since) >= FAST_BACKOFF_AFTER
     }
 
-    /// Reserves the next time slot for a connection to a port that is in backoff, and returns its
-    /// time.
+    /// Reserves and returns the next time at which a target may connect to a port whose probes are
+    /// slowed down.
     pub fn reserve_turn(&mut self, load: PortLoad, now: Mono) -> Mono {
         let port = self.0.entry(load.id).or_default();
         let turn = port.next_turn.max(now);
@@ -246,9 +250,9 @@ impl Ports {
         true
     }
 
-    /// Records an outcome other than a refusal for a port that is probed too slowly to hit a limit.
-    /// Such a port needs an entry only while a refusal or an extra connection is still within the
-    /// window.
+    /// Records an outcome other than a refusal for a port that is probed too rarely to reach a rate
+    /// limit. Such a port needs an entry only while it has had a refusal or an extra connection
+    /// within the firewall's counting window.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;

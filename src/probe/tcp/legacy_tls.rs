@@ -1,8 +1,9 @@
 //! Remembers the targets whose servers accept none of the ciphers that this client implements.
 //!
-//! Their certificates can only be read with [`Offer::Full`]. Starting with that offer saves a refused
-//! connection in every probe, which the server would log and a firewall would count. A target is
-//! remembered only while its probes succeed, so the shortcut can't keep a target from recovering.
+//! Their certificates can only be read by offering all ciphers ([`Offer::Full`]). Doing that in the
+//! first handshake avoids one refused connection per probe, which the server would log and a
+//! firewall would count. A target is remembered only while its probes succeed, so this shortcut
+//! can't prevent a target from recovering.
 
 use std::sync::Mutex;
 

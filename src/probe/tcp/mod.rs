@@ -42,7 +42,8 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
     Ok(finish(request, sample, connection))
 }
 
-/// Closes the connection of a scheduled probe gracefully, and adds the time for that to its result.
+/// Closes the connection of a scheduled probe gracefully, and records the closing time in the
+/// probe's result.
 pub(super) fn finish(
     request: ProbeRequest<'_>,
     mut sample: Sample,
@@ -79,7 +80,7 @@ pub fn probe_tcp(
     })
 }
 
-/// Runs `probe`, and runs it again if the target's host name has meanwhile changed its address.
+/// Runs `probe`, and runs it again if the target's host name now resolves to a different address.
 pub(super) fn repeat_if_moved(
     resolver: &Resolver,
     target: &Target,
@@ -214,8 +215,8 @@ fn connect_timeout(target: &Target) -> Duration {
     if has_default_script_timeout { CONNECT_TIMEOUT } else { target.timeout }
 }
 
-/// Compares the outcome of connecting with what the target expects, and runs the script if the port
-/// is open. Timings and TLS details are added to `sample`.
+/// Compares the outcome of the connection attempt with the port's expected state, and runs the
+/// script if the port is open. Timings and TLS details are added to `sample`.
 fn check(
     outcome: Result<TimedStream, Failure>,
     target: &Target,

@@ -21,8 +21,8 @@ use crate::sys::threads::{self, lock};
 pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing. Some servers look up the client's name before they greet it.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum number of connections that close in the background, in total and per server. Further ones
-/// are dropped after [`CLOSE_WAIT`].
+/// Maximum number of connections that may be closing in the background, in total and per server.
+/// Any further connections are dropped after [`CLOSE_WAIT`].
 const BACKGROUND_MAX: usize = 256;
 const BACKGROUND_PER_SERVER_MAX: usize = 32;
 /// How long to wait for the greeting of an unknown server, in addition to twice the connect time.
@@ -34,8 +34,8 @@ const DRAIN_BYTES_MAX: usize = 1024 * 1024;
 const GREETERS_MAX: usize = 100_000;
 const STACK_BYTES: usize = 64 * 1024;
 
-/// The servers that are known to send a greeting, sorted. Probes without a script wait for their
-/// greeting.
+/// A sorted list of the servers that are known to send a greeting. Probes without a script wait for
+/// that greeting before closing the connection.
 static GREETERS: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 /// The server address of each connection that is being closed in the background.
 static BACKGROUND: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
@@ -63,7 +63,8 @@ enum CloseStage {
     Closed,
 }
 
-/// Closes a connection that lost the race against another address of the same host.
+/// Closes a connection that is not needed, because another address of the same host connected
+/// first.
 pub(crate) fn close_unused(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
     let line = Connection::new(TimedStream::new(stream, clock::mono()));
     OpenConnection::new(line, addr, connect_time).allow_greeting().close(4 * CLOSE_WAIT);
@@ -177,7 +178,8 @@ impl OpenConnection {
         }
         match leave.next_step() {
             CloseStep::Send(bytes) => {
-                // The deadline may have passed by now, but this is the only chance to send these bytes.
+                // Extend the deadline, which may have passed by now, because this is the only
+                // chance to send these bytes.
                 stream.deadline = clock::mono().after(CLOSE_WAIT);
                 self.connection.send(&bytes)
             }
@@ -200,7 +202,8 @@ impl OpenConnection {
         Ok(())
     }
 
-    /// Records for later connections whether this server sends a greeting.
+    /// Records whether this server sends a greeting, so that later connections know whether to wait
+    /// for one.
     fn update_greeters(&self) {
         let is_greeted = self.connection.graceful_close.is_greeted;
         let has_waited = self.greeting_deadline.is_some_and(|deadline| clock::mono() >= deadline);

@@ -27,8 +27,8 @@ use states::StateQueue;
 const BATCH_BYTES: usize = 64 * 1024;
 /// Maximum number of changed target states to send at a time while the send window is full.
 const CONGESTED_STATES_MAX: usize = 8;
-/// How long to wait for the manager's `resume` message before sending target states anyway. That
-/// message takes longer than this only if the manager's disk is slow.
+/// How long to wait for the manager's `resume` message before sending target states anyway. Only a
+/// slow disk on the manager delays the message for longer.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The sending half of a session.
@@ -125,8 +125,8 @@ impl Sender {
         }
     }
 
-    /// Returns a checksum request to send if the agent has just begun to doubt that its network
-    /// works. Any reply from the manager proves that it does.
+    /// If the agent has just begun to suspect a network outage, returns a checksum request for
+    /// testing the connection. Any reply from the manager proves that the network works.
     fn network_probe(&self, path: PathSummary) -> Option<Cursor> {
         if path.queries == self.reported_path.queries {
             return None;
@@ -239,8 +239,8 @@ impl Sender {
                 return None;
             }
             let Some(sent) = lock(&self.session.shared).sent.get(&range.epoch).copied() else {
-                // We don't know which records of this epoch the manager has. Ask it now, unless we
-                // already have.
+                // We don't know which records of this epoch the manager has, so ask the manager
+                // unless we have already asked.
                 if !self.announced.contains(&range.epoch) {
                     self.next_keepalive = clock::mono();
                 }
@@ -275,8 +275,8 @@ impl Sender {
             _ => Follower::new(run, sent + 1),
         };
         let follower = self.follower.insert(follower);
-        // Older managers expect every epoch to start at record 1, so send a gap record for the
-        // numbers before this forked epoch begins.
+        // Older managers expect every epoch to start at record 1. This epoch starts later, so send
+        // a gap record for the preceding sequence numbers.
         follower.give_up(after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {

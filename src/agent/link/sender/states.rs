@@ -50,8 +50,9 @@ impl StateQueue {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Queues changed target states, and starts a new pass over all targets if one is due. Returns
-    /// `false` without doing anything if it is too early or there is no backlog.
+    /// Queues changed target states, and starts a new pass over all targets if one is due. After
+    /// the first call, returns `false` without doing anything if it is too early or there is no
+    /// backlog.
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
@@ -84,8 +85,8 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // The manager treats these states as newer than all records up to `seq`, so every target
-        // that has changed by then must be sent or queued.
+        // The manager treats these states as newer than all records up to `seq`, so the state of
+        // every target that has changed by then must be sent or queued.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);

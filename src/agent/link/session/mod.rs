@@ -31,8 +31,9 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// The number of forks from which a run is no longer forked only to fill a manager's gap. The
-/// remaining forks are reserved for snapshot rollbacks, which end the session if none is left.
+/// Once a manager has this many forks (splits of a run), no more are created merely to resend
+/// records that it lacks. The remaining forks are reserved for snapshot restores, which end the
+/// session if no fork is available.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
 /// State shared by a session's reader and writer threads.
@@ -42,14 +43,15 @@ pub(crate) struct SessionState {
     pub outbox: VecDeque<Message>,
     /// Whether the manager has reported which records it has.
     pub resumed: bool,
-    /// The last sequence number sent, for each epoch in which the manager's position is known.
+    /// The last sequence number sent in each epoch. An epoch has an entry only once the agent knows
+    /// which of its records the manager has.
     pub sent: HashMap<Epoch, u64>,
     /// Ongoing searches for the point at which the manager's records diverge from ours.
     searches: HashMap<Epoch, ForkSearch>,
     /// The records whose checksums are to be requested from the manager, one per keepalive.
     pub compare_requests: VecDeque<Cursor>,
     pub flow: SendWindow,
-    /// The fragments of an offered configuration that have arrived so far.
+    /// The fragments received so far of a configuration that the manager is sending.
     offered: String,
     pub ended: bool,
 }
@@ -81,7 +83,8 @@ pub fn admit(
 ) -> Result<Arc<Session>, Refusal> {
     let admitted = lock(&agent.managers).admit(manager, key, clock::mono());
     let serial = admitted.map_err(Refusal::with_reply)?;
-    // Wake the sender of any session that this one replaces, so that it exits.
+    // If this session replaces an older one, wake the older session's sending thread so that it
+    // exits.
     agent.notifier.notify();
 
     Ok(Arc::new(Session {
@@ -183,8 +186,8 @@ impl Session {
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager reports records that this process never wrote. Fork here, and then
-            // compare the records that the manager has stored.
+            // The manager reports records that this process never wrote. Start a new epoch after
+            // our last record, and then compare the earlier records with the manager's.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).compare_requests.push_back((epoch, cursor.seq).into());
             return Ok(());
@@ -216,9 +219,9 @@ impl Session {
             }
         }
 
-        // A snapshot preserves a run's first record. If even that record differs, the manager has a
-        // gap or summary for records that were deleted here and have reappeared, for example after
-        // a power cut. This can affect any number of runs at once.
+        // A snapshot restore never changes a run's first record. If even that record differs, the
+        // manager must have stored a gap or summary for records that the agent deleted and later
+        // recovered, for example after a power cut. This can affect any number of runs at once.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
         let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
@@ -234,8 +237,8 @@ impl Session {
 
     /// Moves the records of `parent` that follow `after` to a new epoch, for this manager.
     fn fork(&self, parent: Epoch, after: u64, is_current: bool) -> Result<(), String> {
-        // A VM that is restored twice from one snapshot repeats its random numbers, so mix in the
-        // manager's time.
+        // A VM that is restored twice from one snapshot generates the same random numbers again, so
+        // mix the manager's time into the new epoch ID.
         let epoch = Epoch(clock::random() ^ self.manager.at.0);
         lock(&self.agent.managers).fork(self.serial, Fork { epoch, of: parent, after })?;
         if is_current {
@@ -343,7 +346,8 @@ impl Agent {
         }
     }
 
-    /// Returns all runs, split at the forks of the session's manager. The current run is last.
+    /// Returns all runs, split wherever a snapshot restore started a new epoch for the session's
+    /// manager. The current run is last.
     fn parts(&self, serial: u64) -> Vec<RunPart> {
         let runs = self.recorder.spool.runs();
         lock(&self.managers).parts(serial, runs)

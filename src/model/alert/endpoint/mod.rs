@@ -11,7 +11,7 @@ use crate::base::secret::{Credentials, Environment, HIDDEN, Template, split_user
 use crate::base::text;
 use crate::base::units::{HostPort, HttpUrl};
 
-/// A kind of URL that names a server, and has no credentials.
+/// A URL type that identifies a server and contains no credentials.
 pub trait ServerUrl: FromStr<Err = String> + fmt::Display {
     /// Returns the host and port of the server.
     fn address(&self) -> &HostPort;
@@ -105,7 +105,8 @@ impl<T: ServerUrl> FromStr for UrlTemplate<T> {
     }
 }
 
-/// Checks the scheme of a URL that has variables, unless a variable may provide the scheme.
+/// Checks the scheme of a URL that contains environment variables. The check is skipped if the
+/// scheme itself may come from a variable.
 fn check_scheme<T: ServerUrl>(text: &str) -> Result<(), String> {
     if text.starts_with("${") {
         return Ok(());
@@ -115,7 +116,8 @@ fn check_scheme<T: ServerUrl>(text: &str) -> Result<(), String> {
 }
 
 impl<T: ServerUrl> UrlTemplate<T> {
-    /// Returns the text to save in the fleet file, which must not be displayed.
+    /// Returns the URL's text for saving in the fleet file. The text may contain secrets, and must
+    /// not be displayed.
     pub(crate) fn source(&self) -> &str {
         self.template.source()
     }
@@ -160,7 +162,8 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
-        // Without a slash in between, literal text after a variable may already be part of the path.
+        // Literal text that directly follows a variable may be part of the path, because the
+        // variable may contain the slash.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
         url[..end].to_string()
     }

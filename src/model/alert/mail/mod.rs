@@ -34,8 +34,8 @@ pub struct MailSettings {
 }
 
 impl MailSettings {
-    /// Checks that the URL's `credentials` and the password settings together specify either one
-    /// complete login or none.
+    /// Checks that the URL's `credentials` and the password settings together specify either
+    /// exactly one complete login or no login at all.
     pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
         let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());
         let in_url = credentials.is_some_and(|login| !login.password.expose().is_empty());
@@ -150,7 +150,8 @@ impl FromStr for Mailbox {
         let named = text.strip_suffix('>').and_then(|rest| rest.split_once('<'));
         let (name, address) = named.unwrap_or(("", text));
         let name = name.trim_matches([' ', '"']);
-        // An `@` in the name suggests a list of addresses, all but the last of which would be lost.
+        // An `@` in the display name suggests that the user wrote a list of addresses. Reject it,
+        // because only the last address would be used.
         if name.len() > DISPLAY_NAME_BYTES_MAX
             || name.contains(text::needs_escaping)
             || name.contains('@')

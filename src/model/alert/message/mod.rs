@@ -15,7 +15,8 @@ use crate::model::{Name, Wall, millis};
 const NAMES_MAX: usize = 5;
 
 impl Subject {
-    /// Returns the JSON key under which the subject's name is stored.
+    /// Returns the JSON key that holds the name of the target, agent or other entity that an event
+    /// is about.
     pub fn key(&self) -> &'static str {
         let found = KINDS.iter().find(|(_, construct)| construct(self.name().clone()) == *self);
         found.map_or("", |(key, _)| *key)
@@ -35,7 +36,7 @@ const KINDS: [(&str, Constructor); 8] = [
     ("agent", Subject::Agent),
 ];
 
-/// A subject is serialized as one key of the enclosing event's object.
+/// Serializes what an event is about (its subject) as a single key in the event's JSON object.
 impl Field for Subject {
     fn read(value: &Value<'_>) -> Result<Subject, String> {
         let found = KINDS.iter().find(|(key, _)| value.get(key).is_some());

@@ -102,14 +102,14 @@ impl Default for Capabilities {
 }
 
 impl Capabilities {
-    /// Returns the capabilities of an agent that is too old to list them, based on the `verifies`
-    /// flag in its status.
+    /// Returns the capabilities of an agent that is too old to list them. They are inferred from
+    /// the `verifies` flag in the agent's status.
     pub(crate) fn of_older_agent(verifies: bool) -> Capabilities {
         Capabilities(if verifies { vec![TRUSTED_CERT] } else { Vec::new() })
     }
 
-    /// Adapts `targets` to these capabilities, and returns them along with the resulting
-    /// limitations.
+    /// Adapts `targets` to the features that this agent supports. Returns the adapted targets, and
+    /// the ways in which they can't be checked as configured.
     pub(crate) fn adapt(&self, targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
         let missing: Vec<&Capability> =
             CAPABILITIES.iter().filter(|capability| !self.0.contains(&capability.word)).collect();
@@ -177,7 +177,8 @@ impl Limitations {
         self.0.get(target) == Some(&Limitation::Withheld)
     }
 
-    /// Describes all limitations and their remedy, to complete "agent NAME ...".
+    /// Describes which targets an agent can't check as configured, and how to fix that. The text
+    /// completes the sentence "agent NAME ...".
     pub(crate) fn describe(&self) -> Option<String> {
         let mut withheld = Vec::new();
         let mut problems = Vec::new();
@@ -199,7 +200,8 @@ impl Limitations {
         Some(with_remedy(&problems.join(" and ")))
     }
 
-    /// Describes the limitation for one target and its remedy, to complete "agent NAME ...".
+    /// Describes why an agent can't check one target as configured, and how to fix that. The text
+    /// completes the sentence "agent NAME ...".
     pub(crate) fn describe_target(&self, target: &Name) -> Option<String> {
         Some(with_remedy(match self.0.get(target)? {
             Limitation::Withheld => "can't check this target",

@@ -62,8 +62,8 @@ impl FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// Returns the built-in agent in the form that is added implicitly when remote agents do all
-    /// other probing.
+    /// Returns the entry for a built-in agent that the fleet file doesn't enable. It is added
+    /// implicitly for targets that remote agents must not handle.
     pub(super) fn implied() -> FleetAgent {
         FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }

@@ -13,7 +13,8 @@ const LINES_MAX: usize = 10;
 const SECRET_KEYS: [&str; 8] =
     ["run", "webhook", "headers", "smtp", "password", "proxy", "influx", "script"];
 
-/// The output of [`settings_with_secrets`] for each entry of a fleet, keyed by a label such as `agent attic`.
+/// The settings of each target, agent or other entry in a fleet, as returned by
+/// [`settings_with_secrets`]. The keys are labels such as `agent attic`.
 type Entries = BTreeMap<String, Vec<[String; 3]>>;
 
 impl Fleet {

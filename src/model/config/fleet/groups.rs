@@ -58,11 +58,12 @@ pub struct Selection {
     targets: Option<HashSet<Name>>,
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
-    /// An allowlist that is set if the selection consists of groups with their own agents. Unlike
-    /// `excluded_agents`, it also hides agents that have since been removed from the fleet.
+    /// The only agents that may be shown. This is set if the selection consists of groups that have
+    /// their own agents. Unlike `excluded_agents`, it also hides agents that have since been
+    /// removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
-    /// The patterns from which the selection was built, which are also applied to past data. Empty
-    /// for the whole fleet.
+    /// The patterns from which the selection was built. They are kept in order to select past data
+    /// too. The list is empty if the whole fleet is selected.
     patterns: Vec<Pattern>,
 }
 
@@ -125,7 +126,8 @@ impl Selection {
                 && (is_target(&name) || self.excluded_agents.contains(&name));
             is_hidden.then_some("others")
         });
-        // Merge adjacent replacements. Each pass halves the length of a run of them.
+        // Collapse repeated occurrences of "others". Each pass halves the number of consecutive
+        // occurrences.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
@@ -134,8 +136,9 @@ impl Selection {
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {
-    /// Returns whether the target must not be sent to all agents. A heartbeat is received by only
-    /// one agent, and credentials must not be stored at every site.
+    /// Returns whether the target must be restricted to explicitly listed agents. This applies to
+    /// heartbeats, which only one agent can receive, and to targets with credentials, which must
+    /// not be stored at every site.
     fn needs_named_agents(&self) -> bool {
         self.kind.is_heartbeat() || self.has_credentials()
     }
@@ -235,8 +238,8 @@ impl Fleet {
         entry.and_then(|entry| entry.title.clone()).unwrap_or_else(|| group.to_string())
     }
 
-    /// Adds the built-in agent if a target needs it although the file doesn't enable it. That agent
-    /// gets no other targets by default, and is not written to the file.
+    /// Adds the built-in agent if a target needs it, even though the fleet file doesn't enable it.
+    /// An agent added this way gets no other targets by default, and is not written to the file.
     pub(super) fn imply_built_in_agent(&mut self) {
         let [built_in] = &*BUILT_IN_ONLY;
         let mut restricted = self.targets.iter().filter(|target| target.needs_named_agents());

@@ -8,8 +8,8 @@ use crate::model::config::schema::Keys;
 use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
 
 impl FleetTarget {
-    /// Returns the target's settings, with unset ones taken from `defaults`. A heartbeat ignores
-    /// both and uses fixed settings, so that a single result changes its state.
+    /// Returns the target's settings, filling in any unset ones from `defaults`. A heartbeat uses
+    /// fixed settings instead, so that a single result is enough to change its state.
     pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
         if !self.kind.is_heartbeat() {
             return self.settings.or(defaults);

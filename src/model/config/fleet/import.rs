@@ -25,7 +25,8 @@ const HOST_TITLES: &str =
     " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
 const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
 const NAME_TITLES: &str = " name , nom , nombre , nome ";
-/// Other common column names, used only to detect a header row.
+/// Common column names that don't identify a host, port or name. They are used only to detect a
+/// header row.
 const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
 /// Names of columns that describe the client side of a connection.
 const SOURCE_TITLES: &str = "source, src ,quelle,client";
@@ -40,21 +41,21 @@ const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop
 const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
-/// The accepted values in the port column of a pinged host: empty, or the ICMP type of an echo
-/// message.
+/// The values that the port column may have for a ping target: an empty string, or the ICMP type of
+/// an echo message.
 const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 
 /// The reason for skipping a row that has a host, but neither a port nor a mention of ping.
 pub(crate) const NO_PORT: &str = "has no port";
 
-/// A candidate target that was found in a list.
+/// A potential target that was found in an imported list.
 #[derive(Debug)]
 pub struct Service {
     /// The original text, for error messages.
     pub text: String,
     /// Possible names, best first. They are not necessarily valid as a [`Name`].
     pub names: Vec<String>,
-    /// Whether the user explicitly gave the first name to this particular target.
+    /// Whether the first entry in `names` is a name that the user explicitly gave to this target.
     pub is_named: bool,
     pub group: Option<Name>,
     /// The address and script to probe, or the reason why there is none.
@@ -64,7 +65,8 @@ pub struct Service {
 /// The reason why a row does not yield a target.
 #[derive(Debug, Clone)]
 pub enum SkipReason {
-    /// The row was understood but can't be monitored. The text is a predicate such as "is UDP".
+    /// The row was understood but can't be monitored. The text gives the reason as a verb phrase,
+    /// such as "is UDP".
     Unsupported(&'static str),
     /// The row could not be parsed. The text describes what was expected.
     Unparsable(String),
@@ -182,8 +184,8 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
         let found = parse_row(&row, header);
         previous_row = row;
 
-        // An unparsable line is not an error if it is probably prose around a table, or a header in
-        // a language that we don't recognize.
+        // Ignore an unparsable line if it is probably prose around a table, or a header in a
+        // language that we don't recognize.
         let is_unparsable =
             found.iter().any(|row| matches!(row.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
@@ -198,8 +200,8 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
 
 /// Fills in the host of a continuation row from `previous_row`, and returns other rows unchanged.
 ///
-/// A continuation row has no host of its own, and its first cell either starts with a bullet or is
-/// empty, as it is when a spreadsheet with merged cells is exported.
+/// A continuation row has no host of its own, and its first cell is empty or starts with a bullet.
+/// Exporting a spreadsheet with merged cells produces such empty cells.
 fn inherit_host(line: &str, previous_row: &str, header: &str) -> String {
     let separator = detect_separator(header);
     let titles = split_cells(header, separator, usize::MAX);
@@ -433,7 +435,7 @@ fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
 /// Splits a free-form line into its leading name, which may be empty, and the rest.
 fn split_name(line: &str) -> (&str, &str) {
     if let Some((name, rest)) = line.split_once('=').or_else(|| line.split_once(": ")) {
-        // A colon before the `=` suggests that it is part of a URL.
+        // A colon before the `=` suggests that the `=` is part of a URL.
         if !name.contains(':') {
             return (name, rest);
         }
@@ -607,9 +609,9 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange)
 
 /// Chooses among several port columns.
 ///
-/// A column whose name starts with the same word as that of the host column wins, so
-/// `Internal port` goes with `Internal IP`. Otherwise, the first column that is neither a source
-/// nor an internal port wins.
+/// A port column is preferred if its name starts with the same word as the host column's name, so
+/// `Internal port` goes with `Internal IP`. Otherwise, the first column that holds neither a source
+/// port nor an internal port is chosen.
 fn choose_port_cell<'c, 'a>(
     port_cells: &[&'c TitledCell<'a>],
     host_cell: Option<&TitledCell>,
@@ -634,8 +636,8 @@ fn parse_error(line: &str) -> String {
     EXPECTED.to_string()
 }
 
-/// Chooses the cell that holds the host. Prefers a bare IP address or host name if the row has a
-/// port column or is pinged, and otherwise an address that includes a port.
+/// Chooses the cell that holds the host. If the row has a port column or describes a ping target, a
+/// bare IP address or host name is preferred. Otherwise, an address with a port is preferred.
 fn choose_host_cell<'c, 'a>(
     cells: &[&'c TitledCell<'a>],
     needs_bare_host: bool,
@@ -670,8 +672,8 @@ fn is_host_name(text: &str) -> bool {
         && !is_host_placeholder(text)
 }
 
-/// Returns the comma-separated addresses in the host cell, or else its whole text. If there is no
-/// such cell, returns a single `None`, so that the row is still reported.
+/// Splits the host cell into its comma-separated addresses, or returns its whole text if it is not
+/// such a list. Without a host cell, returns a single `None`, so that the row is still reported.
 fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
     let Some(cell) = cell else {
         return vec![None];
@@ -732,7 +734,8 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
 
         match (number, ports.last_mut()) {
             (Some(number), _) => ports.push(ListedPort { number, protocol }),
-            // A protocol applies to the preceding port if that has none, or else to later ports.
+            // A protocol applies to the preceding port if that port has no protocol yet. Otherwise
+            // it applies to the following ports.
             (None, Some(last)) if last.protocol.is_none() => last.protocol = find_protocol(word),
             _ => protocol = find_protocol(word).or(protocol),
         }

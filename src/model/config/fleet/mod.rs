@@ -127,8 +127,8 @@ impl Entry for Fleet {
 ///
 /// # Errors
 ///
-/// Returns the problems with individual keys or, if there are none, the violations of rules that
-/// span several entries.
+/// Returns the problems with individual keys. If all keys are valid, returns any violations of
+/// rules that span several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
     fleet.inherit_group_agents();
@@ -192,8 +192,8 @@ impl Fleet {
         (self.invited, self.agents) = self.agents.drain(..).partition(is_invited);
     }
 
-    /// Removes an agent and all references to it from targets and groups, and returns whether it
-    /// existed. If no agent remains, the built-in agent takes over.
+    /// Removes an agent, along with all references to it in targets and groups. Returns whether the
+    /// agent existed. If no agent remains, the built-in agent takes over.
     ///
     /// # Errors
     ///

@@ -65,8 +65,8 @@ impl Fleet {
         FleetTarget { settings, ..target.clone() }
     }
 
-    /// Returns the recheck settings for `target`: enough rechecks to confirm a state change, or
-    /// none if they would be no faster than its normal interval.
+    /// Returns the settings for the extra probes (rechecks) that confirm a state change of
+    /// `target`. Rechecks are disabled if they would be no more frequent than its regular probes.
     pub(super) fn recheck_of(&self, target: &FleetTarget) -> Recheck {
         let rules = self.rules_of(target);
         let default = RECHECK_INTERVAL_MIN.max(rules.interval / RECHECKS_PER_INTERVAL);

@@ -97,7 +97,7 @@ impl Entry for Defaults {
     }
 }
 
-/// Maximum length of the page title, in bytes.
+/// Maximum length of the status page's title, in bytes.
 pub(super) const TITLE_LEN_MAX: usize = 100;
 /// Maximum length of the note below the title, in bytes.
 const NOTE_LEN_MAX: usize = 500;

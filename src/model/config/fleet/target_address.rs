@@ -68,8 +68,8 @@ pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
         return None;
     }
     let known = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);
-    // Check for swapped letters separately, because they count as two edits, which exceeds the
-    // limit for a short word.
+    // Check for swapped letters separately. A swap counts as two edits, which exceeds the edit
+    // distance allowed for a short word.
     let is_swapped = |name: &&str| sorted_bytes(name) == sorted_bytes(&scheme);
     let similar = known.clone().find(is_swapped).or_else(|| closest_match(&scheme, known))?;
     Some(format!(
@@ -151,8 +151,8 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
     }
 }
 
-/// Parses a URL that has been split at `://`. The fragment is ignored, and so are credentials
-/// unless the scheme is HTTP.
+/// Parses a URL that has been split at `://`. The fragment is ignored. Credentials are ignored too,
+/// except in an HTTP URL.
 fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(authority_end);
@@ -205,8 +205,8 @@ fn encode_path(path: &str) -> String {
     format!("{slash}{}", encode_non_ascii(path.as_bytes()))
 }
 
-/// Percent-encodes the punctuation in the passwords of URLs, so that the parser of target lists does
-/// not take it for separators or markup.
+/// Percent-encodes the punctuation in URL passwords, so that the target list parser does not
+/// mistake it for separators or markup.
 pub(super) fn protect_passwords(text: &str) -> String {
     let mut protected = String::new();
     for word in text.split_inclusive(char::is_whitespace) {

@@ -60,7 +60,8 @@ impl FleetTarget {
         let Some(suffix) = self.name.as_str().strip_prefix(&default_name) else {
             return false;
         };
-        // Several DNS checks of the same name server get a numeric suffix.
+        // If several DNS targets query the same name server, their default names get a numeric
+        // suffix.
         let is_numbered =
             suffix.strip_prefix('-').is_some_and(|number| number.parse::<u32>().is_ok());
         suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))
@@ -118,8 +119,8 @@ impl Entry for FleetTarget {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.kind.is_heartbeat() {
-            // Skip the checks below for a heartbeat, because those keys have already been reported
-            // as unknown.
+            // Skip the checks below for a heartbeat, because the keys that they examine have
+            // already been reported as unknown.
             return;
         }
         check_port(&self.address, self.family, self.want, object);

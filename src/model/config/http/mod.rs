@@ -235,8 +235,7 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
         redirects: check.redirects,
         ..HttpCheck::default()
     };
-    // The script needs one pattern for each combination of status and HTTP version, of which there
-    // are two.
+    // The script needs two patterns for each status, one per HTTP version.
     let has_too_many_statuses = 2 * check.status.len() > PATTERNS_MAX;
     if expressible != **check || check.redirects == Redirects::Any || has_too_many_statuses {
         return None;
@@ -338,7 +337,7 @@ fn check_text(text: &str) -> Result<String, String> {
 }
 
 fn read_secret_headers(cx: &mut ParseContext<'_, '_>) -> Option<Vec<SecretHeader>> {
-    // Basic authentication adds a header to the custom ones.
+    // Allow one extra header, because Basic authentication adds its own to the custom headers.
     read_headers(cx, HEADERS_MAX + 1, SecretHeader::new)
 }
 

@@ -36,7 +36,7 @@ pub(super) struct Moment {
     pub steady: Mono,
 }
 
-/// The event that a job reports in a heartbeat call.
+/// The event that a monitored job reports in a heartbeat request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Call {
     /// The job has started. This has no effect on the heartbeat's state.
@@ -88,8 +88,8 @@ object_fields!(SavedState: origin, phase, since, exit_code);
 pub(super) struct Tracker {
     heartbeat: Heartbeat,
     state: SavedState,
-    /// When the wait for the next heartbeat started. If that was before the agent restarted, this
-    /// is when the saved state was loaded.
+    /// When the wait for the next heartbeat started, on the monotonic clock. If the wait began
+    /// before the agent restarted, this is the time at which the saved state was loaded.
     steady_since: Mono,
     /// Whether the wait for the next heartbeat began before the agent restarted, in which case it
     /// must be timed with the wall clock.
@@ -97,14 +97,15 @@ pub(super) struct Tracker {
     /// How long the tracker had been waiting for a heartbeat at the previous poll, or `None` before
     /// this process's first poll.
     polled_age: Option<Duration>,
-    /// Whether a failure has arrived since the previous poll.
+    /// Whether the job has reported a failure since the previous poll.
     has_unreported_failure: bool,
     /// Whether a request from the job has changed the heartbeat's result since the previous poll.
     has_news: bool,
 }
 
 impl Tracker {
-    /// Creates a tracker that resumes from `saved`, or else starts waiting for the first call.
+    /// Creates a tracker that resumes from `saved`. Without saved state, it starts waiting for the
+    /// job's first request.
     pub fn new(heartbeat: Heartbeat, saved: Option<SavedState>, now: Moment) -> Tracker {
         let initial = SavedState {
             origin: Origin::Created,
@@ -127,8 +128,8 @@ impl Tracker {
         self.state
     }
 
-    /// Applies a new period or grace time. The next poll evaluates the last call with the new
-    /// settings.
+    /// Applies a new period or grace time. The next poll uses the new settings to decide whether
+    /// the heartbeat is overdue.
     pub fn reconfigure(&mut self, heartbeat: Heartbeat, now: Moment) {
         self.heartbeat = heartbeat;
         let age = self.age(now);
@@ -243,8 +244,8 @@ impl Tracker {
         }
     }
 
-    /// Corrects the saved start of the period after the wall clock was set, so that the next run
-    /// computes the same deadline.
+    /// Corrects the saved start of the heartbeat's period after the wall clock was changed, so that
+    /// the deadline stays the same if the agent restarts.
     fn follow_wall_clock(&mut self, age: Duration, now: Moment) {
         let since = now.wall.before(age);
         let error = Duration::from_millis(since.0.abs_diff(self.state.since.0));

@@ -57,7 +57,8 @@ struct TextSearch<'a> {
 
 impl<'a> TextSearch<'a> {
     fn new(text: &'a str, charset: Option<&Charset>) -> TextSearch<'a> {
-        // UTF-8 is always tried, because many servers declare Latin-1 for everything.
+        // Always search for the UTF-8 encoding too, because many servers declare Latin-1 regardless
+        // of the real encoding.
         let mut encodings = vec![StreamSearch::new(text.into())];
         if !text.is_ascii() && matches!(charset, None | Some(Charset::Latin1)) {
             encodings.extend(encode_latin1(text).map(StreamSearch::new));
@@ -143,7 +144,8 @@ pub(super) fn examine<S: BufRead>(
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {
     for coding in headers.list("content-encoding").chain(headers.list("transfer-encoding")) {
         let coding = String::from_utf8_lossy(coding);
-        // Some servers put a character set in `Content-Encoding`, which browsers ignore.
+        // Some servers wrongly put a character set in `Content-Encoding`. Browsers ignore such
+        // values, and so do we.
         let harmless = ["identity", "chunked", "none", "utf-8"];
         if !harmless.iter().any(|name| coding.eq_ignore_ascii_case(name)) {
             let coding = brief_text(&redact(check, &coding), "");

@@ -3,13 +3,13 @@
 use crate::base::units::{Host, HttpUrl, parse_http_date};
 use crate::model::Wall;
 
-/// Maximum number of cookies, and maximum length of a cookie with its attributes. Section 6.1
-/// requires these capacities.
+/// Maximum number of cookies, and maximum length of a cookie with its attributes. RFC 6265, section
+/// 6.1, requires at least these limits.
 const COOKIES_MAX: usize = 50;
 const COOKIE_BYTES_MAX: usize = 4096;
 
-/// A cookie. Each character of its text stands for one byte, because a server must get the same bytes
-/// back, whatever their encoding.
+/// A cookie. Its text stores one byte per character, because the server must get exactly the same
+/// bytes back, whatever their encoding.
 struct Cookie {
     name: String,
     value: String,

@@ -20,8 +20,8 @@ use crate::net::http::reply::reason_phrase;
 pub(super) const REDIRECTS_MAX: usize = 10;
 /// Maximum length of a URL in a message, which leaves room for the rest of the reason.
 const SHOWN_URL_BYTES_MAX: usize = 100;
-/// The headers that are sent unless the check has its own. Compression is declined, because the
-/// probe could not search a compressed body.
+/// The headers that are sent unless the check overrides them. They ask for an uncompressed body,
+/// because the probe can't search a compressed one.
 const DEFAULT_HEADERS: [(&str, &str); 3] =
     [("User-Agent", "tcpmon"), ("Accept", "*/*"), ("Accept-Encoding", "identity")];
 
@@ -115,7 +115,8 @@ impl<'a> Navigation<'a> {
     pub(super) fn endpoint(&self) -> HostPort {
         let own = &self.target.address;
         let url = self.url();
-        // A server builds its redirects from the `Host` header, whose port may not be the server's own.
+        // A server builds its redirects from the `Host` header, which may name a different port
+        // than the one the server listens on.
         let is_announced = self
             .check
             .header("host")
@@ -156,7 +157,8 @@ impl<'a> Navigation<'a> {
     }
 
     /// Returns whether the custom headers may be sent to the current URL. The URL must have the
-    /// original host, and either use TLS or have the original plain-text port.
+    /// original host, and must either use TLS or have the same port as the original unencrypted
+    /// URL.
     fn may_send_secrets(&self) -> bool {
         let Some(url) = &self.redirected else { return true };
         let is_own_host = self.own_names().iter().any(|name| is_same_host(name, &url.address.host));
@@ -192,7 +194,7 @@ impl<'a> Navigation<'a> {
         let method = self.method();
         let body = match &self.check.request_body {
             Some(body) if !self.is_rewritten => Some(body.expose().as_bytes()),
-            // Servers require a length for these methods.
+            // Servers require a `Content-Length` header for these methods.
             _ if matches!(method, "POST" | "PUT" | "PATCH") => Some(&[][..]),
             _ => None,
         };
@@ -219,7 +221,8 @@ impl<'a> Navigation<'a> {
     }
 
     /// Returns whether `status` is a redirect that the check would follow. A redirect is not
-    /// followed if the check expects this status, or expects only redirects.
+    /// followed if the check lists its status as expected, or expects nothing but redirect
+    /// statuses.
     pub(super) fn may_follow(&self, status: u16) -> bool {
         let listed = &self.check.status;
         let expects_redirect = !listed.is_empty()
@@ -283,7 +286,7 @@ impl<'a> Navigation<'a> {
         SentRequest { url, is_rewritten: self.is_rewritten, cookies }
     }
 
-    /// Returns the verdict for a redirect that the check's settings don't allow it to follow.
+    /// Returns the result of the check when its settings don't allow following a redirect.
     fn refuse(&self, status: u16, destination: &str, obstacle: Obstacle) -> Verdict {
         let text = describe_unfollowed(destination, obstacle);
         if self.check.is_strict() {
@@ -297,7 +300,8 @@ impl<'a> Navigation<'a> {
         self.redirected.is_some()
     }
 
-    /// Returns the verdict if this agent can't connect to the current URL, because of `failure`.
+    /// Returns the result of the check when `failure` prevents this agent from connecting to the
+    /// current URL.
     pub(super) fn stop_at(&self, obstacle: Obstacle, failure: Failure) -> Verdict {
         if self.check.is_strict() {
             return Err(self.explain(failure));
@@ -306,7 +310,8 @@ impl<'a> Navigation<'a> {
         Ok(Some(describe_unfollowed(&destination, obstacle)))
     }
 
-    /// Returns the verdict for a final response whose body is not examined.
+    /// Returns the result of a check that examines only the status of the final response, and not
+    /// its body.
     pub(super) fn evaluate_status(&self, status: u16) -> Verdict {
         if self.accepts(status) {
             return Ok(None);

@@ -15,8 +15,8 @@ use http_framing::ResponseDecoder;
 
 /// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
-/// The first word of failure messages such as `returned 502 Bad Gateway`, which form a sentence
-/// with the server's address. See [`with_address`].
+/// The first word of failure messages such as `returned 502 Bad Gateway`. These messages form a
+/// sentence when the server's address is prepended. See [`with_address`].
 const RETURNED: &str = "returned";
 
 /// The action that the caller must perform next.
@@ -84,8 +84,8 @@ impl<'s> ScriptRunner<'s> {
         }
     }
 
-    /// Completes a `send` or TLS step. Data received earlier is discarded, since it can't be a
-    /// response to this step.
+    /// Completes a `send` or TLS step. Any data that was received before the step is discarded,
+    /// since it can't be a response to the step.
     pub fn step_done(&mut self, now: Mono) {
         while self.decode_pending() {}
         match self.steps.first() {
@@ -103,7 +103,7 @@ impl<'s> ScriptRunner<'s> {
         self.searched = 0;
     }
 
-    /// Returns whether only `send` steps remain, which serve to end the session.
+    /// Returns whether only `send` steps remain. Such trailing steps just end the session.
     pub fn has_only_sends_left(&self) -> bool {
         self.steps.iter().all(|step| matches!(step, Step::Send(_)))
     }
@@ -287,7 +287,8 @@ pub fn quoted(bytes: &[u8], max_len: usize) -> String {
 fn describe_patterns(expect: &Expect) -> String {
     let mut texts = Vec::new();
     for text in expect.anywhere.iter().chain(&expect.start) {
-        // A pattern that may start any line appears in both lists, but should be shown only once.
+        // A pattern that may match at the start of any line is stored in both `start` and
+        // `anywhere`, but should be shown only once.
         let is_repeated = expect.start.iter().any(|start| text.strip_prefix(b"\n") == Some(start));
         if !is_repeated {
             texts.push(excerpt(text));

@@ -52,8 +52,8 @@ impl Catalogue {
         let mut catalogue = Catalogue::default();
         let first_stamp = entries.first().map(|entry| entry.stamp);
         for (entry, at) in entries.iter().zip(dates(&entries, now)) {
-            // Nothing is known about the time before the first edit, so its settings are assumed to
-            // apply to that time too.
+            // Nothing is known about the time before the first edit, so assume that the first
+            // edit's settings also applied then.
             let settings_from = if Some(entry.stamp) == first_stamp { Wall(0) } else { at };
             catalogue.apply(entry, at, settings_from);
         }
@@ -146,8 +146,8 @@ impl Catalogue {
         self.targets.push(CatalogueTarget { id, label, rules, versions: vec![version] });
     }
 
-    /// Records that `name` is in use again from `at`, in case it was hidden by
-    /// `remove --with-data`.
+    /// Records that `name` is in use again from time `at`. This matters if `remove --with-data` has
+    /// hidden the name.
     fn reuse_name(&mut self, name: &Name, at: Wall) {
         if let Some(reused_at) = self.forgotten_names.get_mut(name) {
             *reused_at = at.min(*reused_at);
@@ -167,7 +167,8 @@ impl Catalogue {
         versions.filter(move |version| version.group.as_ref() == Some(group))
     }
 
-    /// Prepends the history of `earlier` to that of `into`, up to the time when `into` was added.
+    /// Prepends the history of the target `earlier` to the history of the target `into`. Only the
+    /// history from before `into` was added is used.
     fn merge(&mut self, earlier: TargetId, into: TargetId) {
         let Some(&index) = self.by_id.get(&earlier) else { return };
         let Some(later) = self.by_id(into).filter(|later| later.id != self.targets[index].id)
@@ -225,8 +226,8 @@ impl Catalogue {
         }
     }
 
-    /// Computes each target's rules over time. Targets whose own settings are equal and have never
-    /// changed share them.
+    /// Computes the rules that applied to each target over time. Targets share one copy of the
+    /// rules if their own settings are equal and have never changed.
     fn derive_rules(&mut self) {
         let mut cache = RulesCache::new(&self.defaults);
         let mut shared = HashMap::new();
@@ -245,8 +246,8 @@ impl Catalogue {
 
 /// Returns the time from which each entry applies. The times never decrease.
 ///
-/// An entry with a future date was made before the clock was set back. Its change is already in
-/// effect, so its time is capped at that of the next entry, or at `now` for the last entry.
+/// An entry with a future date was made before the clock was set back. Such a change is already in
+/// effect, so its time is capped at the next entry's time, or at `now` for the last entry.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;
@@ -264,7 +265,7 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     dates
 }
 
-/// The properties of a target that determine its rules, together with the defaults.
+/// The properties of a target that, together with the fleet's defaults, determine its rules.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct OwnSettings {
     settings: Settings,
@@ -284,7 +285,8 @@ impl OwnSettings {
     }
 }
 
-/// Combines settings with the defaults of all times, once for each distinct value.
+/// Caches the rules that result from combining a target's own settings with each past and present
+/// version of the fleet's defaults.
 struct RulesCache<'c> {
     defaults: &'c [(Wall, Settings)],
     by_settings: HashMap<OwnSettings, Dated<Arc<Rules>>>,
@@ -297,7 +299,7 @@ impl<'c> RulesCache<'c> {
         RulesCache { defaults, by_settings: HashMap::new(), interned: HashMap::new() }
     }
 
-    /// Returns the rules over time of a target that has always had the settings `own`.
+    /// Returns the history of the rules for a target whose own settings have always been `own`.
     fn dated(&mut self, own: OwnSettings) -> &Dated<Arc<Rules>> {
         self.by_settings.entry(own).or_insert_with(|| {
             let mut dated = Vec::new();
@@ -311,7 +313,8 @@ impl<'c> RulesCache<'c> {
         })
     }
 
-    /// Combines a target's versions with the defaults of their times.
+    /// Returns the history of a target's rules, combining each version of the target with the
+    /// defaults that applied at the time.
     fn over_time(&mut self, target: &CatalogueTarget) -> Arc<Versioned<Rules>> {
         let mut history: Vec<Until<Rules>> = Vec::new();
         for (era, version) in target.eras() {

@@ -19,7 +19,7 @@ pub struct TargetId(u64);
 
 impl TargetId {
     /// Derives the ID of a target from its first name and the timestamp of the edit that added it.
-    /// Unlike a counter, this doesn't give another target the same ID if the catalogue is lost.
+    /// A counter would reuse IDs for other targets if the catalogue were lost.
     pub(super) fn derive(name: &Name, stamp: Wall) -> TargetId {
         let hash = sha256(format!("{} {name}", stamp.0).as_bytes());
         TargetId(u64::from_be_bytes(std::array::from_fn(|index| hash[index])))
@@ -55,8 +55,8 @@ pub(super) struct Entry {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Change {
-    /// Marks the point from which the agents of each target are recorded. Any earlier entries were
-    /// migrated from an older release.
+    /// Marks the point from which the catalogue records which agents probe each target. Any earlier
+    /// entries were migrated from an older release.
     Started,
     /// A target was added, changed or added again.
     Target(TargetId, TargetState),
@@ -91,8 +91,8 @@ pub(super) enum Change {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Membership {
     pub anchors: Vec<TargetId>,
-    /// Whether this is the implicitly added built-in agent, which doesn't probe the targets that
-    /// are assigned to all agents.
+    /// Whether this is the built-in agent and it was added implicitly. If so, it is left out when a
+    /// target is assigned to all agents.
     pub is_implied: bool,
 }
 
@@ -104,7 +104,8 @@ pub(super) struct TargetState {
     pub traits: Arc<Traits>,
 }
 
-/// The properties that many targets have in common, and that can therefore share an allocation.
+/// The properties that many targets have in common. Targets with equal properties share one
+/// allocation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Traits {
     /// The group as it was written in the fleet file.
@@ -114,7 +115,7 @@ pub(super) struct Traits {
     pub agents: Option<Vec<Name>>,
     /// The target's own settings that affect how its results are evaluated.
     pub settings: Settings,
-    /// Whether the target is a heartbeat, to which the defaults don't apply.
+    /// Whether the target is a heartbeat. The fleet's defaults don't apply to heartbeats.
     pub is_heartbeat: bool,
     pub want: Want,
 

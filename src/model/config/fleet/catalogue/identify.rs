@@ -20,8 +20,8 @@ use crate::model::config::schema::to_json_line;
 use crate::model::config::{Exchange, Fleet, FleetTarget};
 use crate::model::{CheckKind, Name};
 
-/// An address and the first agent that probes it. The agent is included because different sites use
-/// the same private addresses.
+/// A target's address and the first agent that probes it. The agent is included because different
+/// sites can use the same private addresses.
 type Location<'a> = (&'a HostPort, Option<&'a Name>);
 
 /// The result of matching a fleet's targets to the targets that the catalogue already knows.
@@ -76,8 +76,8 @@ impl Catalogue {
         identities
     }
 
-    /// Returns the previous names (`was` keys) that this edit newly declares, keyed by target
-    /// index.
+    /// Returns the previous names that this edit has newly declared with `was` keys. The map is
+    /// keyed by target index.
     fn new_declarations<'f>(
         &self,
         fleet: &'f Fleet,
@@ -95,8 +95,8 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // If two targets swap their names back, their `was` keys don't change, so detect this
-            // by comparing what they probe.
+            // If two targets that swapped names swap them back, their `was` keys don't change.
+            // Detect this case by comparing what the targets probe.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -207,8 +207,8 @@ impl Catalogue {
             && traits.check == check_of(target)
     }
 
-    /// Returns whether `target` has the address of `known`, and one of its agents. The address alone
-    /// proves nothing, because different sites use the same private addresses.
+    /// Returns whether `target` has the same address as `known` and shares an agent with it. The
+    /// address alone proves nothing, because different sites can use the same private addresses.
     pub(super) fn is_at_same_site(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
         let last = known.latest();
         let mut last_agents = None;
@@ -247,7 +247,7 @@ fn declared_name(known: &CatalogueTarget) -> Option<&Name> {
     known.latest().state.traits.was.as_ref()
 }
 
-/// A target that left a group in an edit, but stayed in the fleet.
+/// A target that an edit removed from its group but not from the fleet.
 pub(super) struct GroupChange<'a> {
     pub from: &'a Name,
     pub to: Option<&'a Name>,
@@ -257,9 +257,13 @@ pub(super) struct GroupChange<'a> {
 
 /// Returns the old and new names of the groups that an edit renamed.
 ///
-/// A group is renamed if it `is_gone`, and all its remaining targets went to one group that `is_new`
-/// and got no targets from another group. If every target also got another address or other
-/// agents, the targets have moved to another site instead.
+/// A group counts as renamed if all of these hold:
+/// - `is_gone` returns true for the group.
+/// - All of its remaining targets moved to one group, for which `is_new` returns true.
+/// - The new group received no targets from any other group.
+///
+/// However, if every target also changed its address or agents, the targets are considered to have
+/// moved to another site.
 pub(super) fn renamed_groups<'a>(
     changes: &[GroupChange<'a>],
     is_gone: impl Fn(&Name) -> bool,

@@ -23,8 +23,9 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Epoch, Name, Wall};
 
-/// How long an offline agent is assumed to keep probing the old target after its name was given to
-/// a new one. Within this time, the matcher looks for a `began` record to tell the two apart.
+/// How long an offline agent is assumed to keep probing an old target after the target's name was
+/// given to a new one. Within this time, the matcher looks for a `began` record to tell the two
+/// targets apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The names that one machine has had in the fleet, each with the period in which it applied.
@@ -32,7 +33,7 @@ const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 pub(crate) struct AgentNames(Vec<(Span, Name)>);
 
 impl AgentNames {
-    /// Creates the names of an agent that has never been renamed.
+    /// Creates the name history of an agent that has never been renamed.
     pub fn only(name: &Name) -> AgentNames {
         AgentNames(vec![(Span::ALL, name.clone())])
     }
@@ -89,7 +90,8 @@ enum Outcome {
     Unassigned,
 }
 
-/// What an agent's `began` records say about the target that it probes under one name.
+/// What is known, from an agent's `began` records, about the target that the agent probes under a
+/// particular name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
@@ -97,17 +99,18 @@ pub(crate) struct Probing {
     pub since: Option<Wall>,
 }
 
-/// A callback that finds the latest `began` record for a name.
+/// A callback that finds the latest `began` record (which marks the start of probing) for a target
+/// name.
 type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 
-/// The cached lookup results for the records that have one target name.
+/// A cache of which target the records with a particular target name belong to, at each time.
 #[derive(Debug, Clone)]
 struct Slot {
     name: Name,
     probing: Probing,
-    /// Whether records were lost after `probing` was determined, which may have made it outdated.
+    /// Whether `probing` may be outdated, because records were lost after it was determined.
     is_doubtful: bool,
-    /// The lookup result for records before the first time in `later`.
+    /// The target that a record belongs to if the record is older than the first entry in `later`.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -134,10 +137,11 @@ pub(crate) struct Matcher {
     latest_slot: usize,
     /// The epoch and sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// If the latest record is a `began`, its time and the cache entry that it replaced. That entry
-    /// is still needed for summarised results from before that time.
+    /// If the latest record is a `began` record, its time and the cache entry that it replaced. The
+    /// old entry is still needed for summarised results from before that time.
     replaced: Option<(Wall, Slot)>,
-    /// Whether the latest record is a summary, which can precede the `began` record of its results.
+    /// Whether the latest record is a summary. A summary can come before the `began` record that
+    /// marks the start of the probes it covers.
     is_in_summary: bool,
 }
 
@@ -146,7 +150,8 @@ impl Matcher {
         Matcher { catalogue, agent, ..Matcher::default() }
     }
 
-    /// Returns whether this matcher uses `catalogue`, and `agent` is its agent's current name.
+    /// Returns whether this matcher was built for `catalogue` and for the agent that is now called
+    /// `agent`.
     pub fn is_for(&self, agent: &Name, catalogue: &Arc<Catalogue>) -> bool {
         let name = self.agent.0.last().map(|(_, name)| name);
         Arc::ptr_eq(&self.catalogue, catalogue) && name == Some(agent)
@@ -180,11 +185,11 @@ impl Matcher {
         self.catalogue.assigned(target, &self.agent)
     }
 
-    /// Processes the next record, whose time on the manager's clock is `at`.
+    /// Processes the next record. `at` is the record's time on the manager's clock.
     ///
     /// The caller may have started reading after the `began` record that gives a target's address.
-    /// If that record could change the match, `recall` is asked to find it. Otherwise the address
-    /// is inferred from the time.
+    /// If that record could affect which target is matched, `recall` is asked to find it. Otherwise
+    /// the address is inferred from the time.
     pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
         if !self.continues(epoch, record) {
             for slot in &mut self.slots {
@@ -214,7 +219,7 @@ impl Matcher {
         }
     }
 
-    /// Returns what a record with this target name and time belongs to.
+    /// Looks up the target that a record with this target name and time belongs to.
     pub fn find(&self, name: &Name, at: Wall) -> Match<'_> {
         let replaced =
             self.replaced.as_ref().filter(|(until, slot)| at < *until && slot.name == *name);
@@ -234,7 +239,7 @@ impl Matcher {
         self.find(name, at).target()
     }
 
-    /// Like [`Matcher::target`], for a result that comes with its address.
+    /// Like [`Matcher::target`], but for a result whose address is known.
     pub fn target_at(&self, name: &Name, address: &HostPort, at: Wall) -> Option<&CatalogueTarget> {
         let outcome = match self.slot(name).filter(|slot| slot.probing.address == *address) {
             Some(slot) => slot.outcome(at),
@@ -259,7 +264,8 @@ impl Matcher {
         latest.or_else(|| Some(&self.slots[*self.slot_indexes.get(name)?]))
     }
 
-    /// Determines the address for `name` if it is not known.
+    /// Determines which address the agent probes under the target name `name`, unless that is
+    /// already known.
     fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
         if let Some(&index) = self.slot_indexes.get(name) {
             self.latest_slot = index;
@@ -279,8 +285,8 @@ impl Matcher {
         self.store(slot);
     }
 
-    /// Records the address that is probed under `name`. `since` is when probing began, or `None` if
-    /// the record doesn't mark a new start.
+    /// Records which address the agent probes under the target name `name`. `since` is when probing
+    /// began, or `None` if the record doesn't mark a new start.
     fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
         let known = self.slot(name).filter(|slot| slot.probing.address == *address);
         let since = since.or(known.and_then(|slot| slot.probing.since));
@@ -360,8 +366,8 @@ impl<'m> Assignments<'m> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
-    /// Returns whether a result at the time `at` could plausibly belong to an assignment other than
-    /// `nearest`.
+    /// Returns whether a result at time `at` could plausibly belong to another of the agent's
+    /// target assignments, rather than to `nearest`.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
@@ -371,8 +377,8 @@ impl<'m> Assignments<'m> {
         may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
     }
 
-    /// Precomputes which target a record belongs to at any time, so that each record needs only a
-    /// lookup.
+    /// Precomputes which target the records with this name belong to at each time, so that matching
+    /// a record takes only one lookup.
     fn slot(&self, name: &Name, probing: Probing) -> Slot {
         // A record's target can change only at times when an assignment or a target version begins
         // or ends.
@@ -433,8 +439,8 @@ impl<'m> Assignments<'m> {
         }
     }
 
-    /// Finds the target of a record that predates the catalogue, if a migrated target had the
-    /// record's name.
+    /// Finds the target of a record that is older than the catalogue, among the targets with that
+    /// name that were migrated from an older release.
     ///
     /// Addresses from that time may be unknown, so the address is only used to choose between
     /// several targets.
@@ -456,7 +462,8 @@ impl<'m> Assignments<'m> {
     }
 }
 
-/// Returns the first assignment that ends after `at`, or else the last one.
+/// Returns the first assignment of a target to the agent that ends after `at`. If there is none,
+/// returns the last assignment.
 fn first_unfinished<'a, 'm>(
     assignments: impl Iterator<Item = &'a Assignment<'m>> + Clone,
     at: Wall,

@@ -38,7 +38,7 @@ struct Edit {
 #[derive(Debug, Clone, PartialEq, Default)]
 struct Rename {
     was: Name,
-    /// The new name, or [`FORGOTTEN`] if the old one was removed with its data.
+    /// The new name, or [`FORGOTTEN`] if the target was removed with `remove --with-data`.
     is: Name,
 }
 
@@ -107,7 +107,7 @@ impl Catalogue {
     }
 }
 
-/// Adds the additions and removals of maintenance windows to the `changes` of each edit.
+/// Appends to each edit's `changes` the maintenance windows that the edit added or removed.
 fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Change>]) {
     let earlier = edits.iter().enumerate();
     let earlier =
@@ -126,7 +126,8 @@ fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Chang
 struct FleetState<'f> {
     fleet: &'f Fleet,
     defaults: Settings,
-    /// The targets in the order in which they were encountered. Each is `None` before it was added.
+    /// The targets, in the order in which they were encountered. A target's state is `None` if it
+    /// had not been added yet.
     targets: Vec<(TargetId, Option<TargetState>)>,
     /// The index in `targets` for each name.
     holders: HashMap<Name, usize>,
@@ -230,7 +231,8 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // If another target now has the old name, it can't have existed before this edit.
+            // If another target now has the old name, that other target can't have existed before
+            // this edit.
             if let Some(successor) = self.holders.remove(was) {
                 after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
@@ -269,14 +271,15 @@ impl<'f> FleetState<'f> {
         let renamed = renamed_groups(
             &moves,
             |group| self.is_gone(group, edit, after),
-            // Only check whether edits up to this one mention the new group. Other targets that are
-            // in it may have been added later.
+            // A group counts as new unless this edit or an earlier one mentions it. Its other
+            // members are ignored, because they may have been added later.
             |group| !earlier.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
         );
         renamed.into_iter().map(|(from, to)| (from.clone(), to.clone())).collect()
     }
 
-    /// Returns whether `edit` left `group` without targets, and the fleet doesn't define it.
+    /// Returns whether `group` no longer exists: `edit` left it without targets, and the fleet
+    /// doesn't define it.
     fn is_gone(&self, group: &Name, edit: &Edit, after: &BTreeMap<usize, TargetState>) -> bool {
         let states = self.targets.iter().filter_map(|(_, state)| state.as_ref());
         let unedited = states.filter(|state| edit.targets.iter().all(|old| old.name != state.name));

@@ -39,10 +39,10 @@ pub(crate) use matcher::{AgentNames, Match, Matcher, Probing};
 pub(crate) use target::CatalogueTarget;
 pub(crate) use windows::{MaintenancePeriod, Occurrences};
 
-/// The placeholder name under which every target that was removed with its data appears.
+/// The placeholder name that is shown for every target removed with `remove --with-data`.
 pub(crate) const FORGOTTEN: &str = "forgotten-with-its-data";
 
-/// The end of a span that has not ended.
+/// The end time that is used for a period that is still ongoing.
 const NEVER: Wall = Span::ALL.until;
 
 /// Values with the times from which they apply, oldest first.
@@ -53,18 +53,18 @@ type Dated<T> = Vec<(Wall, T)>;
 pub struct Catalogue {
     /// The entries as stored on disk, oldest first. All other fields are derived from them.
     entries: Vec<Entry>,
-    /// The time since which the agents of each target have been recorded. Earlier entries were
-    /// migrated from an older release.
+    /// The time since which the catalogue has recorded which agents probe each target. Earlier
+    /// entries were migrated from an older release.
     started: Option<Wall>,
-    /// The entries' effective dates are valid while the current time is in this period. Outside it,
-    /// they must be recomputed.
+    /// The period during which the computed dates of the entries are valid. If the current time
+    /// leaves this period, the dates must be recomputed.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
     /// The index in `targets` for each ID. Merged targets share an index.
     by_id: HashMap<TargetId, usize>,
-    /// Maps a name to the indexes of the targets that have it as their unique label, or were ever
-    /// called by it.
+    /// Maps each name to the indexes of all targets that have ever had it, either as their name or
+    /// as their unique label.
     by_name: ByName<Vec<usize>>,
     defaults: Dated<Settings>,
     /// The agents of each group.
@@ -73,8 +73,8 @@ pub struct Catalogue {
     agents: BTreeMap<Name, Dated<Option<Membership>>>,
     /// All maintenance windows, by number.
     windows: BTreeMap<u64, ListedWindow>,
-    /// The names of agents, groups and receivers that were removed with their data, each with the
-    /// time at which the name came into use again.
+    /// The names of agents, groups and receivers that `remove --with-data` has hidden, each with
+    /// the time at which the name came into use again.
     forgotten_names: HashMap<Name, Wall>,
 }
 
@@ -95,7 +95,8 @@ impl Fleet {
         Arc::new(migrated).updated(self, Wall::LAST)
     }
 
-    /// Updates the catalogue to mark this fleet configuration as effective from `now`.
+    /// Records the current configuration in the catalogue (the log of fleet changes), effective
+    /// from `now`.
     pub(crate) fn update_catalogue(&mut self, now: Wall) {
         self.catalogue = self.catalogue.updated(self, now);
     }
@@ -106,20 +107,19 @@ impl Catalogue {
         self.entries.is_empty()
     }
 
-    /// Returns the timestamp of the latest edit. State that refers to targets by name is saved with
-    /// this timestamp, so that [`Catalogue::current_name`] can apply later renames to it.
+    /// Returns the timestamp of the latest edit. Any saved state that refers to targets by name
+    /// includes this timestamp, so that [`Catalogue::current_name`] can apply later renames.
     pub(crate) fn stamp(&self) -> Wall {
         self.entries.last().map_or(Wall(0), |entry| entry.stamp)
     }
 
-    /// Returns whether the clock has been set in a way that changes the dates of entries.
-    /// [`Catalogue::updated`] corrects them.
+    /// Returns whether the entries' dates are wrong because the system clock was changed.
+    /// [`Catalogue::updated`] corrects the dates.
     pub(crate) fn is_misdated(&self, now: Wall) -> bool {
         !self.is_empty() && !self.dated_for.contains(now)
     }
 
-    /// Returns whether `at` is before the catalogue was started, when the agents of each target
-    /// were not yet recorded.
+    /// Returns whether `at` is before the catalogue began to record which agents probe each target.
     pub(crate) fn predates(&self, at: Wall) -> bool {
         at < self.started()
     }
@@ -131,7 +131,7 @@ impl Catalogue {
             && self.started.is_none_or(|at| target.lifetime().contains(at))
     }
 
-    /// Returns the time since which the agents of each target have been recorded.
+    /// Returns the time since which the catalogue has recorded which agents probe each target.
     pub(crate) fn started(&self) -> Wall {
         self.started.unwrap_or(NEVER)
     }
@@ -141,7 +141,8 @@ impl Catalogue {
         self.by_name.contains_key(name)
     }
 
-    /// Returns whether a pattern matches the label of any target, or a group that has any history.
+    /// Returns whether any pattern matches the unique label of a target, or the name of a group
+    /// that has any history.
     pub(crate) fn matches_any(&self, patterns: &[Pattern]) -> bool {
         self.targets().any(|target| {
             let mut groups = target.groups().into_iter();
@@ -169,12 +170,13 @@ impl Catalogue {
         self.get(name).filter(|target| target.is_listed())
     }
 
-    /// Iterates over the targets that have `name` as their label, or ever had it as their name.
+    /// Iterates over the targets that have ever been called `name`, or whose unique label is
+    /// `name`.
     fn named(&self, name: &Name) -> impl Iterator<Item = &CatalogueTarget> + use<'_> {
         self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
     }
 
-    /// Returns the target that was the last to be given `name`, counting only edits up to the
+    /// Returns the target that most recently received the name `name`, ignoring edits after the
     /// timestamp `stamp`.
     pub(crate) fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
         let versions = self.versions_named(name).filter(|(_, version)| version.stamp <= stamp);
@@ -191,8 +193,9 @@ impl Catalogue {
         versions.filter(move |(_, version)| version.state.name == *name)
     }
 
-    /// Returns the label of the target that was called `name` as of `stamp`. The result is
-    /// [`FORGOTTEN`] if that target was removed with its data, and `name` if there was none.
+    /// Returns the current unique label of the target that was called `name` at `stamp`. Returns
+    /// [`FORGOTTEN`] if that target was removed with its data, and `name` if there was no such
+    /// target.
     pub(crate) fn current_name(&self, name: &Name, stamp: Wall) -> Name {
         match self.holder(name, stamp) {
             Some(target) if target.latest().is_forgotten => build::forgotten_label(),
@@ -201,8 +204,8 @@ impl Catalogue {
         }
     }
 
-    /// Returns whether `name`, as used at the time `at`, refers to something that was removed with
-    /// its data.
+    /// Returns whether the thing that was called `name` at time `at` has been removed with
+    /// `remove --with-data`.
     pub(crate) fn has_forgotten(&self, name: &Name, at: Wall) -> bool {
         if self.forgotten_names.get(name).is_some_and(|reused_at| at < *reused_at) {
             return true;
@@ -212,8 +215,8 @@ impl Catalogue {
         latest.is_some_and(|(_, version)| version.is_forgotten)
     }
 
-    /// Redacts the names of everything that was removed with its data from a text that was written
-    /// at the time `at`.
+    /// Redacts from `text` every name that `remove --with-data` has hidden. `at` is when the text
+    /// was written.
     pub(crate) fn redact(&self, text: &str, at: Wall) -> String {
         replace_words(text, |word| {
             let name = word.parse().ok()?;
@@ -221,7 +224,8 @@ impl Catalogue {
         })
     }
 
-    /// Returns the labels of the targets that `target` has depended on, each with the period.
+    /// Returns the unique label of each target that `target` has depended on, along with the period
+    /// of the dependency.
     pub(crate) fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
         let mut all: Vec<(&Name, Span)> = Vec::new();
         for (index, version) in target.versions.iter().enumerate() {
@@ -270,11 +274,11 @@ impl Catalogue {
         candidates
     }
 
-    /// Returns the periods in which `target` was assigned to an agent, except those whose data was
-    /// removed.
+    /// Returns the periods in which `target` was assigned to an agent, except periods whose data
+    /// was removed.
     ///
-    /// Assignments from before the catalogue was created are unknown, so the first known ones are
-    /// assumed to have always held.
+    /// Assignments from before the catalogue was created are unknown, so the earliest known
+    /// assignments are assumed to have applied then too.
     pub(crate) fn assigned(&self, target: &CatalogueTarget, agent: &AgentNames) -> Spans {
         let mut spans = Vec::new();
         for version in &target.versions {
@@ -309,8 +313,8 @@ impl Catalogue {
         spans
     }
 
-    /// Splits the lifetime of a target version wherever its agents changed, and calls `visit` with
-    /// each period and its agents. `None` stands for all agents.
+    /// Splits the period in which one version of a target applied at each change of its agents.
+    /// Calls `visit` with each resulting period and its agents, where `None` means all agents.
     fn visit_agents<'c>(
         &'c self,
         version: &'c Version,
@@ -334,11 +338,11 @@ impl Catalogue {
         all.filter_map(|(span, member)| Some((span, member.as_ref()?)))
     }
 
-    /// Returns whether a viewer who is limited to the selection `part` may see that `agent` probed
-    /// `target` during `period`.
+    /// Returns whether a viewer may see that `agent` probed `target` during `period`. `part` is the
+    /// subset of the fleet that the viewer has access to.
     ///
-    /// The viewer of a group sees only the agents that belonged to it. For a group without agents
-    /// of its own, the viewer sees the agents that are in no group.
+    /// The viewer of a group sees only the agents that belonged to the group. If the group has no
+    /// agents of its own, the viewer sees the agents that are in no group.
     pub(crate) fn shows_agent(
         &self,
         part: &Selection,
@@ -370,7 +374,7 @@ impl Catalogue {
         false
     }
 
-    /// Returns whether `agent` was in one of the groups that `part` selects during `period`.
+    /// Returns whether, during `period`, `agent` was a member of any group in the selection `part`.
     pub(crate) fn was_member(&self, part: &Selection, agent: &Name, period: Span) -> bool {
         let mut selected = self.groups.keys().filter(|group| part.matches((agent, Some(*group))));
         selected.any(|group| self.members(group, period).any(|member| member == agent))
@@ -383,7 +387,8 @@ impl Catalogue {
         Spans::new(gaps.collect())
     }
 
-    /// Returns the periods in which `agent` belonged to a group in `part`, without forgotten ones.
+    /// Returns the periods in which `agent` belonged to a group in the selection `part`, except
+    /// those hidden by `remove --with-data`.
     pub(crate) fn membership(&self, part: &Selection, agent: &Name) -> Spans {
         let mut spans = Vec::new();
         for (group, members) in &self.groups {
@@ -411,7 +416,7 @@ impl Catalogue {
     }
 }
 
-/// Iterates over dated values with the periods in which they applied.
+/// Iterates over a history of values, yielding each value with the period in which it applied.
 fn eras<T>(values: Option<&Dated<T>>) -> impl Iterator<Item = (Span, &T)> {
     let values = values.map_or(&[][..], Vec::as_slice);
     let ends = values.iter().skip(1).map(|(from, _)| *from).chain([NEVER]);

@@ -1,4 +1,4 @@
-//! One target in the catalogue: the sequence of its versions.
+//! The history of one target, stored as the sequence of its configurations.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub(super) struct Version {
     pub stamp: Wall,
     pub state: TargetState,
     /// The group to which this period is attributed. It differs from the group in `state` if that
-    /// group was renamed, or if the target got its first group later.
+    /// group was later renamed, or if the target had no group yet and joined one later.
     pub group: Option<Name>,
     pub is_forgotten: bool,
 }
@@ -45,8 +45,8 @@ impl CatalogueTarget {
         &self.versions[next.saturating_sub(1)]
     }
 
-    /// Returns each version with the period for which [`CatalogueTarget::version_at`] returns it.
-    /// Together, the periods cover all time.
+    /// Returns each version, with the period during which [`CatalogueTarget::version_at`] selects
+    /// that version. Together, the periods cover all time.
     pub(super) fn eras(&self) -> impl Iterator<Item = (Span, &Version)> {
         self.versions.iter().enumerate().map(|(index, version)| {
             let from = if index == 0 { Wall(0) } else { version.span.from };
@@ -91,7 +91,8 @@ impl CatalogueTarget {
         self.versions.iter().filter(|version| !version.is_forgotten)
     }
 
-    /// Returns the latest version that was not hidden by `remove --with-data`, if there is one.
+    /// Returns the latest version that `remove --with-data` has not hidden. If all versions are
+    /// hidden, returns the latest one.
     fn last_remembered(&self) -> &Version {
         self.remembered().next_back().unwrap_or(self.latest())
     }
@@ -101,7 +102,8 @@ impl CatalogueTarget {
         &self.last_remembered().state.name
     }
 
-    /// Returns the last version that counts for `group`, or else the latest one.
+    /// Returns the target's last version that is attributed to `group`, or its latest version if
+    /// there is none.
     fn last_in(&self, group: Option<&Name>) -> &Version {
         let version = self.remembered().rfind(|version| version.group.as_ref() == group);
         version.unwrap_or(self.last_remembered())
@@ -138,8 +140,8 @@ impl CatalogueTarget {
         self.version_at(at).group.as_ref()
     }
 
-    /// Returns the group to which the target is attributed in each consecutive period, omitting
-    /// periods hidden by `remove --with-data`.
+    /// Returns the periods of the target's history in order, each with the group to which it is
+    /// attributed. Periods hidden by `remove --with-data` are omitted.
     pub fn groups(&self) -> Vec<(Span, Option<&Name>)> {
         let mut periods: Vec<(Span, Option<&Name>)> = Vec::new();
         for (era, version) in self.eras().filter(|(_, version)| !version.is_forgotten) {

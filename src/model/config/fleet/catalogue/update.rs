@@ -18,7 +18,8 @@ use crate::model::{Name, Versioned, Wall};
 /// The IDs of a fleet's targets, by name.
 pub(super) type Ids<'f> = HashMap<&'f Name, TargetId>;
 
-/// The thing that an entry describes. A later entry with the same subject supersedes it.
+/// The thing that a catalogue entry describes. A later entry about the same thing supersedes the
+/// earlier one.
 #[derive(PartialEq, Eq, Hash)]
 enum Subject<'e> {
     Target(TargetId),
@@ -29,8 +30,8 @@ enum Subject<'e> {
 }
 
 impl Catalogue {
-    /// Returns the catalogue with entries appended so that it describes `fleet` from `now` on. If
-    /// nothing has changed, returns the same allocation.
+    /// Returns a catalogue that records `fleet` as the configuration from `now` on. If nothing has
+    /// changed, returns the same `Arc`.
     pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
@@ -65,8 +66,9 @@ impl Catalogue {
         if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
     }
 
-    /// Returns whether the latest edit is dated before an older edit, and the current time has
-    /// since passed the older edit's date.
+    /// Returns whether the latest edit was made while the clock was too early. That is the case if
+    /// the edit is dated before a previous edit, and the clock has since passed the previous edit's
+    /// date.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
@@ -76,7 +78,7 @@ impl Catalogue {
     fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
         // A host without a real-time clock may have loaded an edit before its clock was set. Dating
-        // that edit too early would discard results, so it applies from now.
+        // that edit too early would discard results, so use the current time instead.
         let clocks = entries.iter().map(|entry| entry.clock);
         let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
         for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
@@ -120,7 +122,7 @@ impl Catalogue {
         latest.map_or(&[], |(_, agents)| agents)
     }
 
-    /// Returns whether a group has agents now, or any history.
+    /// Returns whether a group currently has agents or has any history.
     fn has_group(&self, group: &Name) -> bool {
         !self.current_members(group).is_empty() || self.group_names().contains(group)
     }
@@ -194,8 +196,8 @@ impl Catalogue {
         diff_windows(current, &fleet.maintenance, next, changes);
     }
 
-    /// Returns a copy of the catalogue that hides the data of the removed targets and the groups
-    /// that `patterns` select, and also hides the `names` of agents, groups and receivers.
+    /// Returns a copy of the catalogue that hides the data of the groups and removed targets that
+    /// `patterns` select. The copy also hides the agents, groups and receivers in `names`.
     pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
@@ -269,8 +271,8 @@ impl Catalogue {
     }
 }
 
-/// Returns the subject of a change and whether it exists afterwards, or `None` for a change that is
-/// never superseded.
+/// Returns the thing that a change describes, and whether that thing exists after the change.
+/// Returns `None` for a change that is never superseded.
 fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     Some(match change {
         Change::Target(id, _) => (Subject::Target(*id), true),

@@ -19,8 +19,8 @@ use crate::model::maintenance::{Maintenance, Pattern, Span, any_matches};
 pub(super) struct ListedWindow {
     pub window: Arc<Maintenance>,
     pub listed: Span,
-    /// Whether the window was deleted, and then replaced by one that has the same patterns and
-    /// overlaps it in time.
+    /// Whether the window was corrected: deleted, and then replaced by an overlapping window with
+    /// the same target patterns.
     is_corrected: bool,
 }
 
@@ -101,8 +101,8 @@ impl Occurrences<'_> {
     }
 }
 
-/// Appends a period, or merges it into the previous one if only an edit of the target separates the
-/// two.
+/// Appends a maintenance period. If the period continues the previous one, and was split from it
+/// only by an edit of the target, the two are merged.
 fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) {
     match periods.last_mut() {
         Some(last)
@@ -115,8 +115,8 @@ fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) 
     }
 }
 
-/// Returns the part of `era` in which a window covers the target. `era` is the period in which
-/// `target` had `version`.
+/// Returns the portion of `era` during which a maintenance window covers the target. `era` is the
+/// period in which `target` had the configuration `version`.
 fn covered_part(
     known: &ListedWindow,
     target: &CatalogueTarget,
@@ -138,11 +138,11 @@ fn covered_part(
     }
 }
 
-/// Returns whether the patterns of a retroactive window, added at `entered`, cover an earlier
-/// version of a target.
+/// Returns whether a maintenance window that was added retroactively, at time `entered`, covers an
+/// earlier version of a target.
 ///
-/// The patterns refer to the names in use when the window was added. A group pattern covers only
-/// the time that the target spent in the group.
+/// The window's patterns refer to the names in use when the window was added. A group pattern
+/// covers only the time that the target spent in the group.
 fn matches_afterwards(
     patterns: &[Pattern],
     target: &CatalogueTarget,
@@ -157,8 +157,8 @@ fn matches_afterwards(
             let group = grouped.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
-        // A removed target can only be matched by a wildcard, because an exact name refers to the
-        // target that has since taken that name.
+        // Only a wildcard can match a removed target, because an exact name refers to whichever
+        // target has that name now.
         pattern.matches(named.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })

@@ -8,8 +8,8 @@
 
 use std::collections::VecDeque;
 
-/// Maximum length of a buffered header or chunk-size line. The ones that matter here are typically
-/// shorter than 100 bytes.
+/// Maximum number of bytes to buffer of a header or chunk-size line. The lines that affect decoding
+/// are typically shorter than 100 bytes.
 const LINE_BYTES_MAX: usize = 4096;
 
 /// The part of a response that the next byte belongs to.
@@ -39,9 +39,10 @@ pub(super) struct ResponseDecoder {
     /// For each unanswered request, whether its response has no body.
     pending_requests: VecDeque<bool>,
     part: HttpPart,
-    /// The current header line or, between chunks, the withheld line break and chunk size.
+    /// The current header line. Between chunks, it instead holds the line break and chunk size that
+    /// have been held back from the output.
     line: Vec<u8>,
-    /// The number of bytes received of the current response's head.
+    /// The number of bytes received so far of the current response's status line and headers.
     head_len: usize,
     status: Option<u16>,
     length: Option<u64>,
@@ -55,7 +56,7 @@ impl ResponseDecoder {
     /// Records bytes sent to the server, which may start a new request.
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
-            // This may be the request body that a `100 Continue` asked for.
+            // The sent bytes may be the request body that a `100 Continue` response asked for.
             self.is_stale |= self.is_interim();
             return;
         };
@@ -78,8 +79,8 @@ impl ResponseDecoder {
         bytes.len()
     }
 
-    /// Removes an interim response from the end of `output`, unless the script has consumed part of
-    /// it.
+    /// Removes an interim (1xx) response from the end of `output`, unless the script has consumed
+    /// part of it.
     ///
     /// Call this only after more data has arrived. Until then, the interim response is all that an
     /// error message can quote.
@@ -90,7 +91,8 @@ impl ResponseDecoder {
         }
     }
 
-    /// Returns whether the current response is interim, or could still turn out to be.
+    /// Returns whether the current response has an interim (1xx) status, or may have one because
+    /// its status has not arrived yet.
     pub fn may_be_interim(&self) -> bool {
         self.head_len > 0 && (self.status.is_none() || self.is_interim())
     }
@@ -213,7 +215,7 @@ impl ResponseDecoder {
         }
     }
 
-    /// Parses the buffered header if it determines the length of the body.
+    /// Parses the buffered header line if it is one that determines the length of the body.
     fn parse_header(&mut self) {
         let mut parts = self.line.splitn(2, |byte| *byte == b':');
         let name = parts.next().unwrap_or_default().trim_ascii().to_ascii_lowercase();
