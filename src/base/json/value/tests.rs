@@ -76,3 +76,8 @@ fn quoted_text_shows_invisible_characters_and_keeps_visible_ones() {
     assert_eq!(brief_text("a\u{200b} \u{a0}\u{ad}", ""), r"a\u{200b} \u{00a0}\u{00ad}");
     assert_eq!(brief_text("Küche 台所", ""), "Küche 台所");
 }
+
+#[test]
+fn a_quoted_url_hides_a_password_that_contains_an_at_sign() {
+    assert_eq!(brief_text("http://me:a@b@host/c@d", ""), "http://…@host/…");
+}
