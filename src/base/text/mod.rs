@@ -156,7 +156,11 @@ pub fn with_cause(message: &str, cause: &str) -> String {
 pub(crate) fn redact_url(text: &str) -> Option<String> {
     let (scheme, rest) = text.split_once("://")?;
     let (credentials, rest) = match rest.split_once('@') {
-        Some((_, rest)) => ("…@", rest),
+        Some((_, rest)) => {
+            // A password may itself contain `@`.
+            let last_at = rest.split('/').next().and_then(|authority| authority.rfind('@'));
+            ("…@", &rest[last_at.map_or(0, |at| at + 1)..])
+        }
         None => ("", rest),
     };
     let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));

@@ -267,7 +267,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-        /// Returns when the target was taken from the agent, if the last result was still valid then.
+    /// Returns when the target was taken from the agent, if the last result was still valid then.
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
@@ -277,7 +277,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     /// Returns this agent's timeline for the target as of `now`.
     pub fn timeline(&self, now: Wall) -> Timeline {
         let mut timeline = self.timeline.clone();
-                timeline.mark_stale_if_overdue(now);
+        timeline.mark_stale_if_overdue(now);
         if let Some(withdrawn_at) = self.withdrawn_after_last_probe() {
             // An agent that was down at that time never records the end. Without this, the last
             // result would only expire if the target is assigned again, which would change the past.

@@ -292,7 +292,7 @@ fn is_postgres_ready(reply: &[u8]) -> bool {
 #[derive(Debug, Default)]
 struct MySql {
     greeting: Vec<u8>,
-    /// The header and first byte of the server's last packet, as far as they have arrived.
+    /// The header and first byte of the server's latest packet. They may be incomplete.
     packet_start: Vec<u8>,
     packets_sent: u32,
 }

@@ -166,8 +166,7 @@ pub(crate) struct PathMonitor<T> {
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// The earliest time at which the connections to managers may be tested again, and whether such
-    /// a test is pending.
+    /// The earliest time at which the connections to managers may be tested again.
     query_at: Mono,
     wants_query: bool,
     /// When the next evaluation is due, and the earliest time at which it may run.

@@ -51,7 +51,7 @@ pub(crate) struct SessionState {
     /// The records whose checksums are to be requested from the manager, one per keepalive.
     pub compare_requests: VecDeque<Cursor>,
     pub flow: SendWindow,
-    /// The fragments received so far of a configuration that the manager is sending.
+    /// The part of the manager's configuration that has been received so far.
     offered: String,
     pub ended: bool,
 }

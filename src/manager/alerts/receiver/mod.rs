@@ -271,8 +271,7 @@ impl Receiver {
         if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
-    /// Returns and describes, for each agent, any change in the set of targets that the agent is
-    /// unable to check.
+    /// Returns each change in the set of targets that an agent cannot check, with a description.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.state.notified.keys() {

@@ -183,8 +183,8 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     rows
 }
 
-/// Returns whether `text` contains characters that separate table cells. Such characters don't
-/// count inside a DNS address.
+/// Returns whether `text` contains a cell separator. Separators inside a `dns://` URL are ignored,
+/// because its query can contain a semicolon.
 fn is_table_row(text: &str) -> bool {
     let before_dns = text.split_once("dns://").map_or(text, |(before, _)| before);
     before_dns.contains(['|', ';', ',', '\t'])

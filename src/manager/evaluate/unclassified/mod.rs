@@ -151,9 +151,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Once no host is left that could still respond, decides whether the network caused the
-    /// held-back failures. `may_answer` returns whether such a host exists in a given address scope
-    /// or a more distant one.
+    /// Decides whether the network caused the deferred failures, once no more hosts can respond.
+    /// `may_answer(scope)` returns whether a host in `scope` or a wider one might still respond.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;

@@ -82,7 +82,7 @@ impl Report {
         ]
     }
 
-    /// Formats a table that breaks down the time of each target that was not always up.
+    /// Formats a table of the time spent in each state, for the targets that were not always up.
     fn time_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {

@@ -16,7 +16,7 @@ const DAYS_MAX: usize = 366;
 const POSITIONS_MIN: usize = 14;
 /// Maximum number of date labels above the uptime bars.
 const LABELS_MAX: usize = 5;
-/// The horizontal distance between two bars, in the units of the drawing.
+/// The distance from the start of one bar to the start of the next, in SVG user units.
 const PITCH: usize = 4;
 /// A day's uptime bar shows unobserved time only if there is at least this much. The threshold
 /// hides ordinary restarts.
@@ -91,8 +91,8 @@ pub(super) struct Calendar {
 }
 
 impl Calendar {
-    /// Creates a calendar for the report's month. If the report is not for a month, the calendar
-    /// covers its period, from the time when the first target existed.
+    /// Creates a calendar for the report's month. For other reports, the calendar covers the
+    /// report's period, starting no earlier than when the first target was added.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
         let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();

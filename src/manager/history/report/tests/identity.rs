@@ -113,8 +113,10 @@ fn a_group_does_not_see_the_tags_from_after_a_move() {
 
 #[test]
 fn a_group_does_not_see_the_earlier_site_of_its_agent() {
-    let before = fleet_text("web w:80 acme");
-    let after = before.replace(r#"["attic"]"#, r#"["attic","cellar"]"#);
+    // The target keeps its agent, because a new one would claim its earlier results.
+    let own_agent = r#""agents":["attic"],"group""#;
+    let before = fleet_text("web w:80 acme").replace(r#""group""#, own_agent);
+    let after = before.replace(r#"["attic"]}"#, r#"["attic","cellar"]}"#);
     let report = finished_report(&loaded(&[(2_000, before), (400, after)]), "acme");
     let sites: Vec<&str> = report.sites.iter().map(|site| site.name.as_str()).collect();
     assert_eq!(sites, ["attic"]);

@@ -387,8 +387,8 @@ impl Catalogue {
         Spans::new(gaps.collect())
     }
 
-    /// Returns the periods in which `agent` belonged to a group in the selection `part`, except
-    /// those hidden by `remove --with-data`.
+    /// Returns the periods in which `agent` belonged to any group that `part` selects. Periods that
+    /// `remove --with-data` has hidden are omitted.
     pub(crate) fn membership(&self, part: &Selection, agent: &Name) -> Spans {
         let mut spans = Vec::new();
         for (group, members) in &self.groups {
