@@ -13,8 +13,8 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// The minimum number of targets that must fail for two agents at once to show that the fault lies
-/// with the targets rather than with an agent's internet connection.
+/// If at least this many targets fail for two agents at once, the targets are blamed rather than
+/// either agent's internet connection.
 const SHARED_MIN: usize = 2;
 /// How often to recheck an agent's guess that its internet connection is down, until the guess is
 /// overruled.

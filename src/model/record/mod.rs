@@ -172,8 +172,7 @@ impl Body {
         }
     }
 
-    /// Returns the reason why the replaced records are gone, or `None` if this is not a gap or
-    /// summary.
+    /// If this is a gap or a summary, returns why the original records were removed.
     pub fn gap_reason(&self) -> Option<GapReason> {
         match self {
             Body::Gap { why, .. } => Some(*why),

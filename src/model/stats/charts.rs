@@ -99,7 +99,7 @@ struct Bars<const N: usize> {
     /// The number of the newest bar, counting bars from the Unix epoch.
     number: u32,
     newest: [u32; N],
-    /// The earlier bars, newest first. Each value is a delta from the previous bar, usually one
+    /// The earlier bars, newest first. Each value is a delta from the next newer bar, usually one
     /// byte long.
     older: Box<[u8]>,
 }

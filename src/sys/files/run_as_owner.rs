@@ -190,8 +190,8 @@ fn quote_if_needed(word: OsString) -> String {
     }
 }
 
-/// Handles the internal arguments that root passes when it delegates work. Every program calls this
-/// first.
+/// Handles the hidden arguments with which a process that runs as root re-executes itself as a
+/// file's owner. Every program calls this first.
 ///
 /// If `args` names one of `operations`, this runs it and exits. Otherwise it returns, leaving only
 /// the ordinary arguments in `args`.

@@ -457,8 +457,8 @@ fn look_up<'a>(
 
 /// Builds the target for a row, or returns `None` if the fleet already has it.
 ///
-/// A typed target or a heartbeat is identified by its name. Any other row of a list is identified by its address and, if it
-/// is a URL, by the request that the URL implies.
+/// Heartbeats and targets from the command line are identified by name. Any other row is identified
+/// by its address and, if it is a URL, by the request that the URL implies.
 fn new_target(
     row: &Service,
     fleet: &Fleet,

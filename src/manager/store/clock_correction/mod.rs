@@ -367,8 +367,8 @@ impl AgentState {
 
         // While the manager's disk is failing, the manager can't detect that an agent was restored
         // from a snapshot, so this record may already have arrived under the previous epoch. Remove
-        // the entry that was created then, because it doesn't apply to the previous epoch's stored
-        // records.
+        // the clock correction that its first arrival added, so that it doesn't shift the timestamps
+        // of the previous epoch.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot

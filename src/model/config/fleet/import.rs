@@ -80,7 +80,7 @@ enum Protocol {
     Icmp,
 }
 
-/// A port as it appears in a list.
+/// A port that was parsed from an imported list of targets.
 #[derive(Clone, Copy)]
 struct ListedPort<'a> {
     /// The unvalidated port number or range. Empty if the row has no port.

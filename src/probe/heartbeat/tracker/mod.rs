@@ -1,4 +1,5 @@
-//! Determines a heartbeat's state from its calls and the elapsed time. This module does no I/O.
+//! Determines a heartbeat's state from the job's check-ins (calls of its URL) and the elapsed time.
+//! This module does no I/O.
 //!
 //! A call is due one period after the previous one, and is missed after a further grace time:
 //!
@@ -99,7 +100,7 @@ pub(super) struct Tracker {
     polled_age: Option<Duration>,
     /// Whether the job has reported a failure since the previous poll.
     has_unreported_failure: bool,
-    /// Whether a request from the job has changed the heartbeat's result since the previous poll.
+    /// Whether a check-in has changed the heartbeat's result since the previous poll.
     has_news: bool,
 }
 
