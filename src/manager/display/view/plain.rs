@@ -122,8 +122,8 @@ fn guessing_note(snapshot: &Snapshot) -> String {
     }
     format!(
         "These agents are guessing whether their own network works: {}\n\
-         They have found no routers to ping. Give them \"anchors\" in the fleet file: targets that \
-         always answer, as in \"agents\": [{{\"name\": \"local\", \"anchors\": [\"shop\"]}}].\n",
+         They have found no routers to ping. Give them \"anchors\" in the fleet file.\n\
+         These are targets that always answer: {{\"name\": \"local\", \"anchors\": [\"shop\"]}}\n",
         text::format_list(&names, GUESSING_NAMES_MAX)
     )
 }
