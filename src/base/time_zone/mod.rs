@@ -1,7 +1,7 @@
 //! Time zones, and conversion between instants and local times.
 //!
 //! A [`Zone`] comes from a TZif zone file or from a POSIX `TZ` rule. This module does no I/O, so
-//! the caller must read the file. Every time that is shown to users is a [`LocalTime`].
+//! the caller must read the file. Every time that is shown to users is a `LocalTime`.
 
 mod calendar;
 mod local_time;

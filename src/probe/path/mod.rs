@@ -3,7 +3,7 @@
 //!
 //! A failure is *excused*, meaning that it is not attributed to the target, only if there is
 //! evidence about the network path itself. [`PathMonitor`] collects responses from [`peers`] and
-//! from two [`reference`] points, and [`decision::decide`] turns that evidence into a verdict.
+//! from two [`reference`](mod@reference) points, and [`decision::decide`] turns that evidence into a verdict.
 //! [`held`] delays the results of unanswered probes until there is a verdict. The LAN and the line
 //! have separate states, and each recovers only when a host beyond it responds.
 //!

@@ -8,7 +8,7 @@
 //! which an agent was scheduled to probe it. Gaps without results in that period lower `observed`
 //! and affect nothing else. Outages come from the target's timeline, as they do in the live view.
 //!
-//! [`build`] computes one [`Report`], and every format is rendered from that value.
+//! `build` computes one [`Report`], and every format is rendered from that value.
 
 mod account;
 mod csv;
