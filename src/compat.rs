@@ -1,8 +1,9 @@
-//! Library paths of earlier releases.
+//! Backward-compatible aliases for the library paths of earlier releases.
 //!
 //! A public module, type or function that moves or is renamed stays reachable under its old path.
 //! Each `in_*` module here holds the old names for one current module, which re-exports them as
-//! hidden items. None of this exists in unit-test builds, so the library cannot use an old path.
+//! hidden items. The aliases are left out of unit-test builds, so any use of an old path within the
+//! library fails to compile there.
 
 pub(crate) mod in_root {
     pub use crate::base::crc32;

@@ -32,7 +32,8 @@ impl ErrorKind {
         if let Some(error) = error.downcast_ref::<Error>() {
             return error.kind();
         }
-        // `io::Error::source` skips the wrapped error itself, so it is fetched with `get_ref`.
+        // Use `get_ref` for an `io::Error`, because its `source` method skips the error that it
+        // wraps.
         let cause: Option<&dyn std::error::Error> = match error.downcast_ref::<io::Error>() {
             Some(error) => match error.kind() {
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
@@ -90,7 +91,7 @@ impl PartialEq for Error {
 
 impl Eq for Error {}
 
-/// Lets `?` convert the plain messages that parsers return.
+/// Lets `?` convert a parser's `String` error into an `Error`.
 impl From<String> for Error {
     fn from(message: String) -> Error {
         Error::new(message)
@@ -109,7 +110,8 @@ impl std::error::Error for Error {
     }
 }
 
-/// Adds the operation and its object to a failure: `open fleet.json: no such file`.
+/// Adds context to an error: the operation that failed and what it acted on, as in
+/// `open fleet.json: no such file`.
 pub trait Context<T> {
     /// Prefixes the error's message with `operation()` and a colon.
     ///

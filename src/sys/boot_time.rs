@@ -9,7 +9,7 @@ use super::child_process;
 use super::threads::lock;
 use crate::model::{Mono, Wall};
 
-/// The boot time is read again if the wall clock shifts by at least this many milliseconds relative
+/// The boot time is reread when the wall clock shifts by at least this many milliseconds relative
 /// to the monotonic clock.
 const SHIFT_MS_MIN: u64 = 400;
 

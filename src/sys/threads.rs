@@ -12,7 +12,7 @@ use crate::base::error::{Context, Result};
 
 /// How long an idle pool thread waits for a job before it exits.
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// The default stack size, for kinds of thread that exist only in small numbers.
+/// The default stack size, for threads that are not spawned in large numbers.
 ///
 /// Only the pages that are touched use memory. The system resolver keeps its buffers on the stack,
 /// and parsing maximally nested JSON needs over 64 KiB in a debug build.
@@ -123,7 +123,7 @@ impl Pool {
                     state.unfinished -= 1;
                     return Err(io::Error::other(error));
                 }
-                // An existing thread will run the job.
+                // Ignore the failure to spawn a thread, because an existing one will run the job.
                 Err(_) => {}
             }
         }

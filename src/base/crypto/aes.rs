@@ -8,12 +8,12 @@ pub type Block = [u8; 16];
 /// The number of blocks that are encrypted at once.
 pub const BLOCKS: usize = 16;
 
-/// One row of all blocks as eight bit planes. Bit `16 * column + block` of word `i` is bit `i` of
-/// that column's byte in that block.
+/// One row of the AES state of all blocks, as eight bit planes. Bit `16 * column + block` of word
+/// `i` is bit `i` of that column's byte in that block.
 type Slices = [u64; 8];
 /// The bitsliced state: the four rows of all blocks.
 type Sliced = [Slices; 4];
-/// Bitsliced elements of GF(16), with z^4 = z + 1.
+/// Bitsliced elements of GF(16), as polynomials in z modulo z^4 + z + 1.
 type Half = [u64; 4];
 
 pub struct Aes {
@@ -51,7 +51,7 @@ fn expand_key(key: &[u8]) -> Vec<u32> {
         let mut word = words[index - 1];
         if index % len == 0 {
             word = substitute_word(word.rotate_right(8)) ^ constant;
-            // With a 128-bit key, the last round constants overflow x^7 and must be reduced.
+            // Double the round constant in GF(256). It overflows a byte only with a 128-bit key.
             constant = if constant == 0x80 { 0x1b } else { constant << 1 };
         } else if index % len == 4 {
             word = substitute_word(word);
@@ -104,7 +104,7 @@ fn add(a: &Sliced, b: &Sliced) -> Sliced {
     std::array::from_fn(|row| std::array::from_fn(|bit| a[row][bit] ^ b[row][bit]))
 }
 
-/// SubBytes and ShiftRows.
+/// Applies the SubBytes and ShiftRows steps.
 fn substitute_and_shift(state: &Sliced) -> Sliced {
     std::array::from_fn(|row| {
         substitute(&state[row]).map(|bits| bits.rotate_right(row as u32 * 16))
@@ -135,8 +135,8 @@ fn substitute(&[a, b, c, d, e, f, g, h]: &Slices) -> Slices {
     let y = [a ^ b ^ g, c ^ d ^ g ^ h, c ^ e ^ h, b ^ c ^ g ^ h];
     let sum = |a: Half, b: Half| [a[0] ^ b[0], a[1] ^ b[1], a[2] ^ b[2], a[3] ^ b[3]];
     let both = sum(x, y);
-    // The inverse is computed by dividing by the byte's norm. This is the term of the norm that
-    // depends only on `x`.
+    // Inverting a byte requires dividing by its norm. `square` is the term of the norm that depends
+    // only on `x`.
     let square = [x[1] ^ x[2], x[0], x[0] ^ x[1] ^ x[3], x[0] ^ x[1]];
     let inverse = inverse(sum(product(y, both), square));
     let [e, f, g, h] = product(x, inverse);

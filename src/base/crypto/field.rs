@@ -32,8 +32,9 @@ impl<const N: usize> PrimeField<N> {
         }
         let inverse = inverse.wrapping_neg();
         let mut field = PrimeField { prime, inverse, one: small(0), square: small(0) };
-        // Start at the highest power of two below the prime, and double it to reach R and then 2^N
-        // * R. Six Montgomery squarings turn that into R * R.
+        // Compute R * R modulo the prime. Start at the highest power of two below the prime, double
+        // it until it reaches 2^N * R (passing R on the way), and then apply six Montgomery
+        // squarings.
         let mut power = small(0);
         let mut count = bit_len(&prime) - 1;
         power[count / 64] = 1 << (count % 64);
@@ -125,7 +126,7 @@ impl<const N: usize> PrimeField<N> {
     }
 }
 
-/// Computes `a + b * factor` plus the carry in the high half of `previous`.
+/// Computes `a + b * factor + carry`, where `carry` is the high half of `previous`.
 #[inline(always)]
 const fn multiply_add(a: u64, b: u64, factor: u64, previous: u128) -> u128 {
     a as u128 + b as u128 * factor as u128 + (previous >> 64)

@@ -10,9 +10,9 @@ pub type Point<const N: usize> = [Number<N>; 3];
 
 /// Computes `a * P + b * Q` with a fixed window (Shamir's trick).
 ///
-/// Each of the `digits` holds two bits of `a` above two bits of `b`, most significant first. For
-/// each digit, the accumulator is doubled `doublings` times and the matching combination of the two
-/// points is added. `zero` is the identity element.
+/// `digits` starts with the most significant digit. Bits 2 and 3 of each digit come from `a`, and
+/// bits 0 and 1 from `b`. For each digit, the accumulator is doubled `doublings` times and the
+/// matching combination of the two points is added. `zero` is the identity element.
 pub fn double_scalar_multiply<const N: usize>(
     points: [Point<N>; 2],
     digits: &[u8],

@@ -34,8 +34,8 @@ pub trait Field: Sized {
         false
     }
 
-    /// Returns the quantity that [`at_most`] limits: a number's value, a string's length in bytes
-    /// or a list's number of items.
+    /// Returns the size that [`at_most`] checks: the value of a number, the length of a string in
+    /// bytes, or the length of a list.
     fn size(&self) -> u64 {
         0
     }
@@ -79,14 +79,14 @@ fn field_error(key: &str, text: &str) -> String {
     if text.is_empty() { format!("{key} is missing") } else { format!("{key}: {text}") }
 }
 
-/// Like [`Value::field`], but searches members that have already been collected.
+/// Like [`Value::field`], but looks up the key in an already parsed list of object members.
 pub fn read_member<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, String> {
     let member = members.iter().rfind(|member| member.key == key);
     read_field(member.map(|member| member.value), key)
 }
 
 impl Object<'_> {
-    /// Writes a field, unless the value is absent.
+    /// Writes a field, unless `Field::is_absent` says to omit it.
     pub fn field(&mut self, key: &str, value: &impl Field) -> &mut Self {
         if !value.is_absent() {
             value.write(self.key(key));

@@ -9,7 +9,7 @@ pub(crate) struct SplitUrl<'a> {
     /// The scheme and `://`.
     pub(crate) before: &'a str,
     pub(crate) user_info: &'a str,
-    /// Everything after the `@`.
+    /// The part of the URL after `user:password@`.
     pub(crate) after: &'a str,
 }
 
@@ -32,8 +32,8 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Splits a URL of any scheme into the URL without `user:password@`, and its credentials, if
-    /// any.
+    /// Removes `user:password@` from a URL of any scheme. Returns the remaining URL and the
+    /// credentials, if any.
     pub(crate) fn take_from(url: &str) -> (String, Option<Credentials>) {
         match split_user_info(url) {
             Some(url) => {

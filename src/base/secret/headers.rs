@@ -10,7 +10,7 @@ const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a header value. Common servers reject longer header lines.
 const VALUE_BYTES_MAX: usize = 8192;
 
-/// A header as it is written in a configuration.
+/// An HTTP header as written in the configuration, before environment variables are expanded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HeaderTemplate {
     pub(crate) name: String,
@@ -31,7 +31,7 @@ impl HeaderTemplate {
         Ok(HeaderTemplate { name: name.to_string(), value: value.parse()? })
     }
 
-    /// Replaces the variables in the value.
+    /// Expands the environment variables in the header's value.
     ///
     /// # Errors
     ///

@@ -10,7 +10,7 @@ use crate::base::units::percent_encode;
 /// `sys::environment::variable`.
 pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// A possibly secret value as it is written in a configuration.
+/// A configuration value that may be secret and may refer to environment variables.
 ///
 /// `${NAME}` stands for an environment variable, and `$${` for a literal `${`. Any other `$` has no
 /// special meaning.

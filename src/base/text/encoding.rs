@@ -12,7 +12,7 @@ use super::QUOTES;
 ///
 /// Invalid UTF-8 is passed through, so that the caller's parser can report its position.
 pub fn normalize(bytes: &[u8]) -> Cow<'_, [u8]> {
-    // UTF-16 without a byte order mark is recognised by the zero byte in each ASCII character.
+    // If there is no byte order mark, detect UTF-16 by the zero byte in each ASCII character.
     let text = match bytes {
         [0xef, 0xbb, 0xbf, rest @ ..] => Cow::Borrowed(rest),
         [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),

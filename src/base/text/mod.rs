@@ -42,10 +42,10 @@ pub fn escape_lines(text: &str) -> String {
     text.split('\n').map(escape).collect::<Vec<_>>().join("\n")
 }
 
-/// Sanitizes a screenful of terminal output that another process rendered for the live view.
+/// Sanitizes a screenful of terminal output that was rendered by another process.
 ///
-/// Newlines and the sequences that set colours, move the cursor home or erase text are preserved.
-/// All other control characters are escaped.
+/// Newlines are preserved, as are the escape sequences that set colours, move the cursor home or
+/// erase text. All other control characters are escaped.
 pub fn sanitize_frame(text: &str) -> String {
     let mut parts = text.split("\x1b[");
     let mut out = escape_lines(parts.next().unwrap_or_default());
@@ -88,7 +88,7 @@ pub fn fit(text: &str, columns: usize) -> String {
     if columns == 0 { start } else { start + "…" }
 }
 
-/// Returns the candidate that `word` is most likely a misspelling of, if any is close enough.
+/// Returns the candidate that is closest to the misspelled `word`, if any is close enough.
 pub fn closest_match<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let distance_max = if word.len() > 4 { 2 } else { 1 };
     let word = word.to_ascii_lowercase();
@@ -157,7 +157,7 @@ pub(crate) fn redact_url(text: &str) -> Option<String> {
     let (scheme, rest) = text.split_once("://")?;
     let (credentials, rest) = match rest.split_once('@') {
         Some((_, rest)) => {
-            // A password may itself contain `@`.
+            // Search for the last `@`, because a password may itself contain one.
             let last_at = rest.split('/').next().and_then(|authority| authority.rfind('@'));
             ("…@", &rest[last_at.map_or(0, |at| at + 1)..])
         }

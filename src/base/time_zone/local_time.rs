@@ -27,7 +27,7 @@ impl<'z> LocalTime<'z> {
         Date { days: self.local_s / DAY_S as u64 }
     }
 
-    /// Returns the name of the offset at this time, such as `CEST` or `UTC+05:45`.
+    /// Returns the time zone label that applies at this time, such as `CEST` or `UTC+05:45`.
     pub fn zone_label(self) -> &'z str {
         &self.offset.label
     }
@@ -63,8 +63,8 @@ impl<'z> LocalTime<'z> {
         format!("{} {}", self.date(), self.minute())
     }
 
-    /// Formats the time, omitting the seconds if they are zero. A time in UTC has the form
-    /// `2026-12-01T22:03Z`, on which scripts may rely.
+    /// Formats the time, omitting the seconds if they are zero. Scripts may rely on UTC times
+    /// having the form `2026-12-01T22:03Z`.
     pub fn compact(self) -> String {
         if self.zone_label() == UTC {
             format_utc(self.at)

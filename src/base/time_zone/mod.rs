@@ -42,7 +42,7 @@ pub struct Zone {
     rules: Option<Arc<Rules>>,
 }
 
-/// The offsets of a zone over time.
+/// The rules that determine a time zone's UTC offset at any given time.
 #[derive(Debug, PartialEq, Eq)]
 struct Rules {
     /// The offset before the first transition.
@@ -58,7 +58,8 @@ struct Rules {
 struct Offset {
     /// Seconds east of UTC.
     seconds: i64,
-    /// An abbreviation such as `CET`, or a number such as `UTC+05:45`. It needs no escaping.
+    /// The label shown after a time: an abbreviation such as `CET`, or a numeric offset such as
+    /// `UTC+05:45`. It is safe to print without escaping.
     label: Cow<'static, str>,
 }
 
@@ -73,12 +74,13 @@ struct Era<'z> {
 }
 
 impl Offset {
-    /// Creates a UTC offset. Its label is `abbreviation` if that is a word, and is otherwise
-    /// derived from `seconds`.
+    /// Creates a UTC offset. Its label is `abbreviation` if that is short and alphabetic, and is
+    /// otherwise derived from `seconds`.
     fn new(seconds: i64, abbreviation: &str) -> Offset {
         let is_word = (1..=ABBREVIATION_LEN_MAX).contains(&abbreviation.len())
             && abbreviation.bytes().all(|b| b.is_ascii_alphabetic());
-        // A rule such as `UTC+2` must not label its times as UTC.
+        // Accept the abbreviation `UTC` only for a zero offset, because it would be misleading for
+        // a POSIX rule such as `UTC+2`.
         if is_word && (abbreviation != UTC || seconds == 0) {
             return Offset { seconds, label: abbreviation.to_string().into() };
         }
@@ -135,16 +137,16 @@ impl Zone {
         Zone::new(name, Rules { initial, transitions: Vec::new(), footer: Some(rule) })
     }
 
-    /// Validates the name or rule of a time zone in the fleet file. The error describes the
-    /// expected syntax.
+    /// Validates a time zone name or POSIX `TZ` rule from the configuration. The error describes
+    /// the expected syntax.
     pub fn check(text: &str) -> Result<String, String> {
         text.parse::<Zone>().map(|_| text.to_string())
     }
 
     /// Parses a POSIX `TZ` rule.
     ///
-    /// If the rule is easy to misread, such as `JST-9`, the zone's name is an equivalent rule that
-    /// the fleet file accepts, such as `<+09>-9`.
+    /// The zone is named after the rule. A rule whose sign is easy to misread, such as `JST-9`, is
+    /// first rewritten in the explicit form that the configuration accepts, such as `<+09>-9`.
     pub fn from_posix_rule(text: &str) -> Option<Zone> {
         let rule = Rule::parse(text)?;
         if rule.is_unambiguous(text) {

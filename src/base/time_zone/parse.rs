@@ -29,11 +29,11 @@ impl Zone {
         format!("a time in {self} such as \"{example}\"")
     }
 
-    /// Parses a date, or a date and a time of day.
+    /// Parses a date with an optional time of day.
     ///
     /// The time is local unless it ends in `Z`, `UTC` or an offset such as `+01:00`. It may also
-    /// end in one of this zone's abbreviations, which tells the two occurrences of a repeated hour
-    /// apart.
+    /// end in one of this zone's abbreviations, which disambiguates the hour that repeats when
+    /// clocks go back.
     pub(crate) fn parse_timestamp(&self, text: &str) -> Option<Wall> {
         let time = text.get(DATE_LEN + 1..).unwrap_or_default();
         let Some(index) = time.find(|c: char| c.is_alphabetic() || c == '+' || c == '-') else {

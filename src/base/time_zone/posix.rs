@@ -28,7 +28,7 @@ struct Dst {
 struct Transition {
     month: i64,
     /// The week of the month, where 5 means the last. If this is 0, `day` counts from the first of
-    /// the month; otherwise it is a weekday, with 0 for Sunday.
+    /// the month; otherwise `day` is a weekday, with 0 for Sunday.
     week: i64,
     day: i64,
     /// The local time of the transition, in seconds since midnight.
@@ -61,7 +61,8 @@ impl Rule {
     /// Returns whether `text`, from which this rule was parsed, is unlikely to be misread.
     ///
     /// POSIX offsets are positive west of Greenwich, so `UTC+2` is the opposite of what most people
-    /// intend. A fixed offset must therefore state its direction in its name, as in `<+02>-2`.
+    /// intend. A rule without DST must therefore spell out the conventional offset in its
+    /// abbreviation, as in `<+02>-2`.
     pub fn is_unambiguous(&self, text: &str) -> bool {
         match text.as_bytes() {
             [b'<', b'+', ..] => self.standard.seconds >= 0,
@@ -80,8 +81,8 @@ impl Rule {
             let start_s = dst.start.local(year) - self.standard.seconds;
             let end_s = dst.end.local(year) - dst.offset.seconds;
             for (from_s, offset) in [(start_s, &dst.offset), (end_s, &self.standard)] {
-                // If DST lasts all year, it ends and restarts at the same instant. The start takes
-                // precedence.
+                // If DST lasts all year, it ends and restarts at the same instant. The range is
+                // inclusive so that the restart wins.
                 if (latest.from_s..=at_s).contains(&from_s) {
                     latest = Era { from_s, offset };
                 }
@@ -92,14 +93,16 @@ impl Rule {
 }
 
 impl Transition {
-    /// Returns the local time of the transition in `year`, using the offset that applied before it.
+    /// Returns when this transition occurs in `year`, in the local time that applies just before
+    /// it.
     fn local(&self, year: i64) -> i64 {
         let first = match self.week {
             0 => days_from_civil(year, self.month, self.day),
             5 => days_from_civil(year, self.month + 1, 1) - 7,
             week => days_from_civil(year, self.month, 1) + (week - 1) * 7,
         };
-        // 1970-01-01 was a Thursday.
+        // Count the days until the requested weekday. The 4 accounts for 1970-01-01 being a
+        // Thursday.
         let day = if self.week == 0 { 0 } else { (self.day - first - 4).rem_euclid(7) };
         (first + day) * DAY_S + self.time
     }
@@ -134,7 +137,7 @@ fn parse_transition(text: &str) -> Option<Transition> {
         let (week, day) = day.split_once('.')?;
         (number(month, 1..=12)?, number(week, 1..=5)?, number(day, 0..=6)?)
     } else if let Some(day) = day.strip_prefix('J') {
-        // The `J` form ignores leap days, so day 60 is always 1 March.
+        // The `Jn` form (Julian day) ignores leap days, so day 60 is always 1 March.
         let day = number(day, 1..=365)?;
         if day < 60 { (1, 0, day) } else { (3, 0, day - 59) }
     } else {

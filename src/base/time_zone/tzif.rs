@@ -60,7 +60,8 @@ fn read_block<'f>(rest: &mut &'f [u8], time_len: usize) -> Option<Block<'f>> {
         *count = usize::try_from(read_signed(bytes)).ok()?;
     }
     let [ut_flags, standard_flags, leap_seconds, transitions, types, abbreviation_bytes] = counts;
-    // A file with leap seconds is meant for a system clock that does not keep Unix time.
+    // Reject files with leap seconds, because they are meant for system clocks that don't keep Unix
+    // time.
     if leap_seconds > 0 {
         return None;
     }
@@ -78,7 +79,7 @@ fn read_block<'f>(rest: &mut &'f [u8], time_len: usize) -> Option<Block<'f>> {
 }
 
 impl Block<'_> {
-    /// Returns the offset that the type record at `index` describes.
+    /// Returns the UTC offset of the local time type record at `index`.
     fn offset(&self, index: u8) -> Option<Offset> {
         let record = self.types.chunks(TYPE_LEN).nth(index.into())?;
         let seconds = read_signed(&record[..4]);

@@ -4,13 +4,13 @@ use std::net::IpAddr;
 
 /// How far away an IP address is. Variants are ordered from nearest to farthest.
 ///
-/// A response proves only that the network works up to the responder's scope: a home router still
+/// A response from a nearby address says nothing about more distant ones: a home router still
 /// responds while its internet connection is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AddressScope {
     /// One of this host's own addresses.
     Own,
-    /// A private, link-local or shared address.
+    /// A private, link-local or carrier-grade NAT address.
     Private,
     Public,
 }

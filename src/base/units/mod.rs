@@ -123,7 +123,7 @@ fn parse_duration_ms(text: &str) -> Option<u64> {
         let (number, after) = split_number(rest)?;
         let unit_len = after.bytes().take_while(u8::is_ascii_lowercase).count();
         let (unit, next) = after.split_at(unit_len);
-        // `find` consumes the iterator, which enforces the order of the units.
+        // `find` advances the iterator, so a unit that is repeated or out of order is rejected.
         let (_, unit_ms) = units.find(|(name, _)| *name == unit)?;
         total = total.checked_add(number.checked_mul(*unit_ms)?)?;
         if next.is_empty() {
@@ -264,7 +264,8 @@ fn parse_date_time(text: &str) -> Option<Wall> {
     let minutes = (u64::try_from(days).ok()? * 24 + two_digits(11)?) * 60 + two_digits(14)?;
     let at = Wall(minutes * 60_000 + two_digits(17)? * 1000);
 
-    // The round trip rejects wrong separators and out-of-range fields, such as February 30.
+    // Format the result and compare it with the input, to reject wrong separators and out-of-range
+    // fields such as February 30.
     (timestamp(at)[..DATE_TIME_LEN] == *text).then_some(at)
 }
 

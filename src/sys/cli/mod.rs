@@ -101,7 +101,7 @@ impl From<Error> for EarlyExit {
     }
 }
 
-/// Plain string errors, such as those from [`Args::parsed`], are usage errors.
+/// Treats a `String` error, such as one from [`Args::parsed`], as a usage error.
 impl From<String> for EarlyExit {
     fn from(text: String) -> EarlyExit {
         EarlyExit::Usage(text)
@@ -290,7 +290,7 @@ pub fn help(program: &Program) -> String {
     out += "\noptions:\n";
     for Opt { name, value, help } in program.options() {
         let mut head = format!("  {name} {value}").trim_end().to_string();
-        // A name that is too long for its column gets a line of its own.
+        // Put the option on its own line if it would run into the description column.
         if head.len() + 2 > HELP_INDENT {
             out += &(std::mem::take(&mut head) + "\n");
         }

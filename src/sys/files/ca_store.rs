@@ -96,7 +96,8 @@ pub fn load_ca_certificates(
                 "-----END CERTIFICATE-----" => {
                     let mut certificate = Vec::new();
                     let is_valid = base64_decode(text.as_bytes(), &mut certificate);
-                    // CA directories contain each certificate under several names.
+                    // Skip duplicates, because CA directories contain each certificate under
+                    // several names.
                     if is_valid && wanted(&certificate) && !found.contains(&certificate) {
                         found.push(certificate);
                     }

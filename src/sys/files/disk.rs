@@ -44,8 +44,8 @@ pub fn open(path: &Path) -> io::Result<File> {
 pub fn create(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(false);
-    // Append mode avoids a hole if another process truncates the file. On Windows it would prevent
-    // our own truncation below.
+    // Use append mode on Unix, so that truncation by another process does not leave a hole in the
+    // file. On Windows, append mode would make `set_len` fail.
     #[cfg(unix)]
     options.append(true);
     let file = owner_only(&mut options).open(path)?;
@@ -56,9 +56,10 @@ pub fn create(path: &Path) -> io::Result<File> {
 /// The permissions of a new file.
 #[derive(Debug, Clone, Copy)]
 pub enum FileMode {
-    /// Accessible only to the owner (mode 0600 on Unix).
+    /// The file is accessible only to its owner (mode 0600 on Unix).
     Owner,
-    /// Copied from the file being replaced, or determined by the umask if there is none.
+    /// The permissions are copied from the file being replaced. If there is no such file, the umask
+    /// determines them.
     Preserve,
     /// Like `Preserve`, but removes all access for other users. If there is no file to replace,
     /// only the owner has access.
@@ -188,7 +189,8 @@ pub fn make_dirs(path: &Path) -> io::Result<()> {
 #[cfg(unix)]
 pub fn sync_dir(path: &Path) -> io::Result<()> {
     match File::open(path)?.sync_all() {
-        // Some file systems (FUSE, SMB) do not support fsync on directories and return EINVAL.
+        // Ignore EINVAL, which file systems such as FUSE and SMB return because they can't fsync
+        // directories.
         Err(cause) if cause.kind() == io::ErrorKind::InvalidInput => Ok(()),
         other => other,
     }

@@ -208,7 +208,8 @@ fn compare_and_replace(path: &Path, before: &[u8], after: &[u8], mode: FileMode)
     let real = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
     let name = real.file_name().unwrap_or_default().to_string_lossy();
 
-    // Creating this file takes the lock. A killed process leaves it behind, hence the timeout.
+    // Creating this file acquires the lock. A killed process leaves the file behind, so treat it as
+    // stale after a timeout.
     let lock = real.with_file_name(format!(".{name}.lock"));
     let deadline = clock::mono().after(EDIT_LOCK_TIMEOUT);
     while fs::File::create_new(&lock)
@@ -482,13 +483,13 @@ fn data_dir_in(
         Some(dir) => return Ok(PathBuf::from(dir)),
         None => {}
     }
-    // systemd passes multiple directories as a colon-separated list.
+    // Use the first entry, because systemd passes multiple directories as a colon-separated list.
     if let Some(dir) = env_path("STATE_DIRECTORY") {
         let first = dir.to_str().and_then(|dirs| dirs.split(':').next()).map(PathBuf::from);
         return Ok(first.unwrap_or(dir));
     }
     let base = env_path("LOCALAPPDATA")
-        // The XDG Base Directory Specification requires relative paths to be ignored.
+        // Ignore a relative path, as the XDG Base Directory Specification requires.
         .or_else(|| env_path("XDG_STATE_HOME").filter(|dir| dir.has_root()))
         .or_else(|| env_path("HOME").map(|home| home.join(".local").join("state")));
     let Some(base) = base else {

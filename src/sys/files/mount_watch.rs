@@ -15,10 +15,10 @@ use crate::sys::threads::{self, STACK_BYTES};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Starts a thread that holds `lock` and watches the data directory of the program with this `id`.
+/// Starts a thread that holds `lock` and watches the data directory, whose stored ID is `id`.
 ///
-/// The program keeps running while the directory is missing. When the directory returns, the thread
-/// locks it again and calls `on_return`. If a disk with a different identity is mounted over the
+/// The program keeps running while the directory is missing. When the directory reappears, the
+/// thread locks it again and calls `on_return`. If a disk with a different ID is mounted over the
 /// directory, the program restarts with the data on that disk.
 pub fn watch_data_dir(
     dir: &Path,
@@ -62,10 +62,12 @@ fn device(dir: &Path) -> Option<u64> {
     disk::metadata(dir).ok().map(|found| found.device)
 }
 
-/// Returns the device of the file system on which the directory's own file system is mounted.
+/// Returns the device number of the parent file system, on which the one that holds `dir` is
+/// mounted.
 fn parent_device(dir: &Path) -> Option<u64> {
     let own = device(dir);
-    // The ancestors of a relative or symlinked path are not the real parent directories.
+    // Canonicalize first, because the ancestors of a relative or symlinked path are not the real
+    // parent directories.
     let canonical = dir.canonicalize().ok()?;
     canonical.ancestors().skip(1).map(device).find(|device| *device != own).flatten()
 }
@@ -99,7 +101,8 @@ fn restart(dir: &Path) -> Error {
     use std::os::unix::process::CommandExt;
     let executable = std::env::current_exe().unwrap_or_else(|_| "/proc/self/exe".into());
     let mut args: Vec<OsString> = std::env::args_os().skip(1).collect();
-    // An invitation is single-use, so restart as a normal agent instead of joining again.
+    // If the agent was started with `join`, restart it without that command, because the invitation
+    // to join a manager can be used only once.
     if args.first().is_some_and(|first| first == "join") {
         args = vec!["--data".into(), dir.into()];
     }

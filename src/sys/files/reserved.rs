@@ -12,8 +12,8 @@ use super::{
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 
-/// The extra bytes in a spare file, which is preallocated for use on a full disk. Its total size is
-/// twice the size of the saved value plus this number.
+/// The headroom in a spare file, which is preallocated for saving a value when the disk is full.
+/// The file's size is twice that of the value plus this many bytes.
 const SPARE_BYTES_MIN: usize = 16 * 1024;
 
 /// Saves a value as JSON, falling back to a preallocated spare file if the disk is full. Returns
@@ -28,8 +28,8 @@ pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
         return Err(error);
     }
 
-    // Make sure that the spare file is large enough, and that its first line is empty so that the
-    // next load uses the main file.
+    // Make sure that the preallocated spare file is large enough. Also clear its first line, so
+    // that the next load uses the main file.
     if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
         let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
         let _ = replace(&spare, filler.as_bytes());

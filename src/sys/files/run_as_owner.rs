@@ -27,20 +27,21 @@ pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// The first argument of a child process to which root has delegated a command. It tells the child
-/// to exit when its parent does.
+/// A hidden first argument that marks a child process running a command on behalf of root. Such a
+/// child exits when its parent does.
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;
 /// The exit code with which a child reports that it was denied access.
 const EXIT_PERMISSION_DENIED: i32 = 4;
-/// Maximum number of bytes of a line that are buffered when relaying a child's output.
+/// Maximum number of bytes to buffer per line when relaying a child process's output.
 const PART_BYTES_MAX: u64 = 1 << 20;
 
 /// The output of a file operation, or `None` if it found nothing.
 pub type OperationResult = Result<Option<Vec<u8>>>;
 
-/// A named operation on a path and an input. The name lets a child process run the operation.
+/// A file operation, which takes a path and input bytes. It has a name so that a child process can
+/// be told to run it.
 pub struct FileOperation(pub &'static str, pub fn(&Path, &[u8]) -> OperationResult);
 
 impl FileOperation {
@@ -52,7 +53,8 @@ impl FileOperation {
         };
         let mut child = owner.start(&[self.0.into(), path.into()])?;
         if let Some(mut stdin) = child.stdin.take() {
-            // If the child has already exited, its stderr explains why.
+            // Ignore write errors: if the child has already exited, the reason is read from its
+            // stderr.
             let _ = stdin.write_all(input);
         }
         let outcome =
@@ -103,15 +105,15 @@ pub struct Owner {
     pub uid: u32,
     #[cfg(unix)]
     gid: u32,
-    /// The directory on the path that this user controls.
+    /// The directory that this user controls, which is a prefix of the path.
     dir: PathBuf,
-    /// The rest of the path, relative to that directory.
+    /// The remainder of the path, relative to `dir`.
     pub rest: PathBuf,
 }
 
 impl Owner {
-    /// Converts `path` to the path that the child process must use, since it runs as another user
-    /// and in that user's directory.
+    /// Rewrites `path` for the child process, which runs as another user and has a different
+    /// working directory.
     pub fn translate_path(&self, path: &Path) -> PathBuf {
         let resolved = match Owner::controlling(path) {
             Some(other) => other.dir.join(other.rest),
@@ -133,7 +135,8 @@ impl Owner {
         }
         let moved = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
         let error = match moved {
-            // We ended up in another directory, so its owner must have replaced it with a symlink.
+            // Fail if we ended up in a different directory, which means that its owner replaced it
+            // with a symlink.
             Ok(dir) if dir != self.dir => io::ErrorKind::NotADirectory.into(),
             Ok(_) => self.exec_as_owner(args),
             Err(error) => error,
@@ -295,7 +298,7 @@ mod unix {
             if uid().ok()? != 0 {
                 return None;
             }
-            // The unresolved components form a stack, with the next one on top.
+            // Keep the unresolved path components on a stack, with the next one on top.
             let mut remaining = reversed_components(&absolute(path).ok()?);
             let mut dir = PathBuf::new();
             let mut links_followed = 0;

@@ -9,8 +9,8 @@ use crate::base::error::Result;
 use crate::model::Id;
 use crate::sys::clock;
 
-/// Minimum age of an unlocked directory that counts as abandoned. A newer one may belong to a
-/// process that has not locked it yet.
+/// A temporary directory counts as abandoned once it is this old and not locked. A newer one may
+/// belong to a process that has not locked it yet.
 const ABANDONED_AFTER: Duration = Duration::from_secs(60);
 
 /// Maximum number of attempts to remove the directory on drop.
@@ -22,8 +22,8 @@ pub struct TempDir {
 }
 
 impl TempDir {
-    /// Creates a directory in the system's temporary directory, and removes any with the same
-    /// `prefix` that killed processes have left behind.
+    /// Creates a temporary directory. Also removes directories with the same `prefix` that were
+    /// left behind by killed processes.
     pub fn new(prefix: &str) -> Result<TempDir> {
         let parent = std::env::temp_dir();
         let cutoff = clock::wall().before(ABANDONED_AFTER);
@@ -45,8 +45,8 @@ impl TempDir {
 
 impl Drop for TempDir {
     fn drop(&mut self) {
-        // Removal can fail while other threads are still writing. If every attempt fails, a later
-        // call to `new` cleans up.
+        // Retry, because removal can fail while other threads are still writing. If every attempt
+        // fails, a later `TempDir::new` cleans up.
         for _ in 0..REMOVALS_MAX {
             if fs::remove_dir_all(&self.path).is_ok() {
                 break;

@@ -31,7 +31,7 @@ pub(super) fn load() -> Vec<Vec<u8>> {
     let reg = PathBuf::from(system_root).join(r"System32\reg.exe");
     let mut certificates = Vec::new();
     for store in STORES {
-        // On most machines, some of the stores don't exist.
+        // Skip stores that can't be queried, because most machines don't have all of them.
         if let Some(listing) = child_process::output(&reg, &["query", store, "/s"]) {
             certificates.extend(parse_listing(&listing));
         }

@@ -1,4 +1,4 @@
-//! Appends the records of one epoch to segment files.
+//! Appends the records of one epoch (a run of the agent process) to segment files.
 //!
 //! After a failed write or fsync, a segment is never written again, because a later fsync could
 //! succeed although data was lost. The caller resumes after the last durable record in a new
@@ -26,7 +26,7 @@ struct OpenSegment {
     file: Arc<File>,
     path: PathBuf,
     bytes: u64,
-    /// The length of the prefix that has been fsynced.
+    /// The number of bytes at the start of the file that have been fsynced.
     durable_bytes: u64,
     /// Whether the directory still needs an fsync to make the file's name durable.
     fresh: bool,
@@ -41,8 +41,8 @@ pub struct SyncJob {
     files: Vec<(Arc<File>, PathBuf, u64)>,
     /// Whether a segment was created since the previous fsync.
     pub has_fresh: bool,
-    /// The journal's last sequence number and record counts that will be durable once this fsync
-    /// completes.
+    /// The journal position (last sequence number and record counts) up to which this fsync makes
+    /// records durable.
     pub end: SegmentHeader,
     /// The number of record bytes that this job makes durable.
     unsynced_bytes: usize,
@@ -80,8 +80,8 @@ impl OpenSegment {
         }
     }
 
-    /// Truncates the file to its durable prefix. If another program has already truncated it, the
-    /// data appended since then is removed too.
+    /// Truncates the file to the part that has been fsynced. If another program has truncated the
+    /// file in the meantime, the unsynced bytes are still removed from its end.
     fn truncate_to_durable(&self) -> io::Result<()> {
         let not_durable = self.bytes - self.durable_bytes;
         let left = disk::file_metadata(&self.file)?.bytes.saturating_sub(not_durable);
@@ -104,7 +104,8 @@ pub struct Appender {
     lines: String,
     /// Bytes written since the last sync.
     pub unsynced_bytes: usize,
-    /// Full segments that are not yet durable, oldest first.
+    /// Segment files that have reached their size limit but are not yet fully fsynced, oldest
+    /// first.
     full: Vec<OpenSegment>,
     open: Option<OpenSegment>,
     syncing: Option<Arc<SyncJob>>,
@@ -188,8 +189,9 @@ impl Appender {
         Some(Arc::clone(self.syncing.insert(Arc::new(job))))
     }
 
-    /// Waits for `job` and applies its result. Returns `false` if the job is stale, because it was
-    /// already applied or its segments were abandoned.
+    /// Waits for the fsync `job` and marks its records as durable. Returns `false` if the job is
+    /// stale, because it has already been handled or its segment files were abandoned after an
+    /// error.
     pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<bool> {
         if !self.syncing.as_ref().is_some_and(|current| Arc::ptr_eq(current, job)) {
             return Ok(false);
@@ -234,8 +236,8 @@ impl Appender {
         let line = base.line();
         let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
         if let Err(error) = file.write_all(line.as_bytes()) {
-            // Remove the empty segment file, or readers would mistake it for the start of the
-            // agent's run (epoch).
+            // Remove the empty segment file, so that readers don't mistake it for the start of the
+            // agent's records.
             let _ = disk::remove(&path);
             return Err(error).context(|| format!("write {}", path.display()));
         }

@@ -26,8 +26,8 @@ impl Follower {
     }
 
     /// Appends about `bytes` bytes of complete lines to `out`, stopping after sequence number
-    /// `until` or at the end of the journal. Missing and corrupt records are replaced by gaps dated
-    /// `now`.
+    /// `until` or at the end of the journal. Missing and corrupt records are replaced by gap
+    /// records with the timestamp `now`.
     pub fn read(
         &mut self,
         index: &Mutex<Index>,
@@ -64,10 +64,12 @@ impl Follower {
                 Ok(Item::End) => {
                     let mut lock = index.lock().expect("journal index lock poisoned");
                     if *from == self.next {
-                        // A freshly opened segment yielded nothing, so it may have been truncated.
+                        // The newly opened segment file had no records to read, so it may have been
+                        // truncated. Update its end in the index.
                         lock.shorten(path, self.next - 1);
                     }
-                    // The file may have been replaced by a longer one.
+                    // Stop unless the index lists more records, either in another segment file or
+                    // in a longer file that has replaced this one.
                     let newer = lock.locate(self.epoch, self.next);
                     if newer.is_none_or(|s| s.path == *path && s.last < self.next) {
                         return Ok(());
@@ -94,7 +96,8 @@ impl Follower {
         now: Wall,
         out: &mut Vec<u8>,
     ) {
-        // Close the open segment, because its read position would fall behind this cursor.
+        // Close the open segment file, because its read position becomes stale once records are
+        // read from memory.
         self.open = None;
         let end = out.len() + bytes;
         for line in lines.split(|byte| *byte == b'\n') {
@@ -115,7 +118,8 @@ impl Follower {
         }
     }
 
-    /// Advances the cursor past `through`, and appends a gap record for the skipped range.
+    /// Skips the records up to sequence number `through`, and appends a gap record for them to
+    /// `out`.
     pub fn give_up(&mut self, through: u64, why: GapReason, now: Wall, out: &mut Vec<u8>) {
         if self.next <= through {
             let span = SeqSpan { first: self.next, seq: through };
@@ -162,9 +166,10 @@ impl Follower {
     }
 }
 
-/// Appends a record line to `out`. If the line is a gap or summary that starts before `next`, a gap
-/// record for the part from `next` onwards is appended instead. A line with a valid checksum but
-/// invalid content is also replaced by a gap record.
+/// Appends a record line to `out`, omitting sequence numbers below `next`.
+///
+/// A gap or summary record that starts before `next` is replaced by a gap record for the rest of
+/// its range. A line with a valid checksum but invalid content is also replaced by a gap record.
 fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
     let record = Record::parse(line).ok().filter(|r| r.span() == span);
     let (at, why) = match record {

@@ -1,7 +1,8 @@
-//! The in-memory index of a journal directory: its epochs in order, and the segments of each.
+//! The in-memory index of a journal directory, which lists the segment files of each epoch (a run
+//! of the agent process).
 //!
-//! Opening the index changes nothing on disk. Records are deleted only in whole segments, and an
-//! epoch's newest segment only together with the epoch.
+//! Opening the index changes nothing on disk. Records are deleted only a whole segment at a time,
+//! and an epoch's newest segment is deleted only when the entire epoch is.
 
 use std::path::{Path, PathBuf};
 
@@ -15,14 +16,14 @@ use crate::sys::journal::segment::{Item, Scanner, SegmentHeader, Totals};
 pub struct Segment {
     pub path: PathBuf,
     pub base: SegmentHeader,
-    /// The last sequence number in the segment, or `base.last` if it has no records.
+    /// The last sequence number in the segment. An empty segment uses the number that precedes it.
     pub last: u64,
     pub bytes: u64,
 }
 
 impl Segment {
-    /// Scans the segment file for its actual last sequence number and record counts, which
-    /// [`Depth::Tails`] only infers.
+    /// Scans the segment file and returns its actual last sequence number and record counts. An
+    /// index opened with [`Depth::Tails`] infers these without reading the records.
     pub fn end(&self) -> Result<SegmentHeader> {
         let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
         Ok(read.map_or(self.base, |(found, totals)| SegmentHeader {
@@ -32,17 +33,19 @@ impl Segment {
         }))
     }
 
-    /// Returns the checksum of record `seq`. If a gap or summary record was received instead of
-    /// that record, returns its checksum. Callers usually ask about a recent record, so the end of
-    /// the file is searched first.
+    /// Returns the checksum of the line that covers sequence number `seq`.
+    ///
+    /// That line may be a gap or summary record, except in a compacted segment, where such lines
+    /// yield `None`. Callers usually ask about a recent record, so the end of the file is searched
+    /// first.
     pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
         for bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
             let mut scanner = Scanner::open(&self.path, seq)?;
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // Ignore the checksum of a summary that local compaction created, because no
-                    // peer has seen it.
+                    // Ignore gap and summary records in a compacted segment, because they may have
+                    // been created locally, in which case no peer knows their checksums.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -58,7 +61,8 @@ pub struct EpochIndex {
     pub epoch: Epoch,
     pub order: u64,
     pub segments: Vec<Segment>,
-    /// The epoch's counts of stored, summarised and dropped records, up to [`EpochIndex::last`].
+    /// The number of records that were stored, summarised and dropped, up to sequence number
+    /// [`EpochIndex::last`].
     pub totals: Totals,
 }
 
@@ -128,7 +132,8 @@ const BLOCK_BYTES: u64 = 4096;
 pub enum Depth {
     /// Read every line of every segment, which detects corruption anywhere.
     Everything,
-    /// Read only the segment headers, and the newest segment of each epoch.
+    /// Read only each segment file's header, and the records in the newest segment of each agent
+    /// run (epoch).
     Tails,
 }
 
@@ -152,7 +157,8 @@ impl Index {
             };
             let path = dir.join(&found.name);
             if let Some((segment, totals)) = read_segment(&path, from_name, until, &mut warnings)? {
-                // After a failed fsync, an older segment may extend past the end of the next one.
+                // Take the record counts from the segment that ends last. After a failed fsync,
+                // that may not be the newest segment.
                 let is_last = known.is_none_or(|known| known.last() <= segment.last);
                 let epoch = segment.base.epoch;
                 index.add(segment);
@@ -171,7 +177,7 @@ impl Index {
     }
 
     pub fn epoch(&self, epoch: Epoch) -> Option<&EpochIndex> {
-        // Search from the end, because most lookups are for the newest epoch.
+        // Search from the end, because most lookups are for the agent's latest run (epoch).
         self.epochs.iter().rfind(|known| known.epoch == epoch)
     }
 
@@ -179,8 +185,8 @@ impl Index {
         self.epochs.iter_mut().rfind(|known| known.epoch == epoch)
     }
 
-    /// Fsyncs the epoch's newest segment, whose writer may have been killed before doing so. With
-    /// [`SyncTrust::Lost`], or if the fsync fails, the segment is rewritten instead.
+    /// Fsyncs the newest segment file of `epoch`, in case its writer was killed before doing so. If
+    /// `trust` is [`SyncTrust::Lost`] or the fsync fails, the file is rewritten instead.
     pub fn make_durable(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
         let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
             return Ok(());
@@ -209,8 +215,9 @@ impl Index {
         self.epochs().flat_map(|e| &e.segments)
     }
 
-    /// Adds a new segment, and deletes any segments that it supersedes. After a write failure, the
-    /// new segment repeats the records that were not durable.
+    /// Adds a new segment to the index, and deletes any segment files that it supersedes. Files are
+    /// superseded after a write failure, when the new segment repeats the records that were not yet
+    /// durable.
     pub fn add(&mut self, segment: Segment) {
         let base = segment.base;
         let SegmentHeader { epoch, order, .. } = base;
@@ -224,13 +231,13 @@ impl Index {
         let known = &mut self.epochs[position];
         let repeated = known.segments.partition_point(|s| s.base.last < base.last);
         for old in known.segments.drain(repeated..).filter(|old| old.path != segment.path) {
-            // If removal fails, the next start merely finds the same records in two files.
+            // Ignore errors: a leftover file only contains duplicate records, which readers skip.
             let _ = remove(&old.path);
         }
         known.segments.push(segment);
     }
 
-    /// Updates the end position and size of the epoch's newest segment after an append.
+    /// Records the new end position and size of the segment file that was just appended to.
     pub fn grow(&mut self, end: &SegmentHeader, bytes: u64) {
         if let Some(known) = self.epoch_mut(end.epoch) {
             known.totals = end.totals;
@@ -252,8 +259,8 @@ impl Index {
         self.epochs.iter_mut().flat_map(|e| &mut e.segments).find(|s| s.path == path)
     }
 
-    /// Removes a segment whose file no longer exists, and also its epoch if no other segment
-    /// remains.
+    /// Removes a deleted segment file from the index. If it was the only segment of its agent run
+    /// (epoch), the run is removed too.
     pub fn forget(&mut self, path: &Path) {
         for epoch in &mut self.epochs {
             epoch.segments.retain(|s| s.path != path);
@@ -261,8 +268,8 @@ impl Index {
         self.epochs.retain(|e| !e.segments.is_empty());
     }
 
-    /// Returns the newest segment that contains `seq`. If there is none, returns the first segment
-    /// after `seq` or, failing that, the epoch's newest segment.
+    /// Returns the newest segment of `epoch` that contains sequence number `seq`. Falls back to the
+    /// first segment after `seq`, and then to the newest segment.
     pub fn locate(&self, epoch: Epoch, seq: u64) -> Option<&Segment> {
         let segments = &self.epoch(epoch)?.segments;
         segments
@@ -272,8 +279,8 @@ impl Index {
             .or_else(|| segments.last())
     }
 
-    /// Deletes the segment files that end at or before `through`. The newest segment of the agent's
-    /// current run (`live`) is always kept.
+    /// Deletes the segment files of `epoch` that end at or before sequence number `through`. The
+    /// newest segment of the agent's current run (`live`) is always kept.
     pub fn remove_through(
         &mut self,
         epoch: Epoch,
@@ -310,9 +317,9 @@ impl Index {
         whole.map(|segment| segment.bytes).sum::<u64>() > self.bytes() / 2
     }
 
-    /// Returns the positions inside `segment` at which an overlapping segment starts or ends, each
-    /// as an empty range. Compaction must not merge records across these positions, because a
-    /// reader may switch segments there.
+    /// Returns the sequence numbers within `segment` at which an overlapping segment starts or
+    /// ends, each as an empty `InFlight` range. Compaction must not merge records across these
+    /// boundaries, because a reader may switch segments there.
     pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
@@ -332,8 +339,9 @@ impl Index {
         Ok(())
     }
 
-    /// Records that `next` was merged into the file `first`, whose size is now `bytes`, and deletes
-    /// `next`. Returns `false` if `first` was deleted in the meantime.
+    /// Updates the index after the segment `next` was merged into the file `first`, which is now
+    /// `bytes` long, and deletes the file of `next`. Returns `false` if `first` was deleted in the
+    /// meantime.
     pub fn record_merge(&mut self, first: &Path, next: &Segment, bytes: usize) -> Result<bool> {
         let Some(joined) = self.segment_at(first) else {
             return remove(first).map(|()| false);
@@ -365,7 +373,7 @@ pub struct SegmentName {
     pub first: u64,
 }
 
-/// Lists the segments in `dir`, sorted by epoch order and sequence number. Other files are ignored.
+/// Lists the segment files in `dir`, oldest first. Other files are ignored.
 pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
     let found = disk::names(dir).context(|| format!("read {}", dir.display()))?;
     let named = found.into_iter().filter_map(|name| {

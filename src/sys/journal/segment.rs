@@ -57,11 +57,12 @@ impl std::ops::AddAssign for Totals {
 pub struct SegmentHeader {
     pub agent: Id,
     pub epoch: Epoch,
-    /// The position of this run (epoch) in the chronological order of the agent's runs.
+    /// The ordinal number of the agent run (epoch), used to sort runs chronologically.
     pub order: u64,
     /// The last sequence number before this segment.
     pub last: u64,
-    /// The epoch's counts of stored, summarised and dropped records before this segment.
+    /// The number of records that were stored, summarised and dropped before this segment, in the
+    /// same agent run (epoch).
     pub totals: Totals,
     /// Whether the segment has been compacted, or was found not to be worth compacting.
     pub thinned: bool,
@@ -73,12 +74,14 @@ impl SegmentHeader {
         SegmentHeader { agent, epoch, order, ..SegmentHeader::default() }
     }
 
-    /// Returns the segment's file name. Names sort by epoch order, then by sequence number.
+    /// Returns the segment's file name. Names sort chronologically: by agent run, then by sequence
+    /// number.
     pub fn file_name(&self) -> String {
         format!("{:08}-{}-{:020}.jsonl", self.order, self.epoch, self.last + 1)
     }
 
-    /// Parses a segment's file name into its order, epoch and first sequence number.
+    /// Parses a segment's file name into the agent run's ordinal number, the run's ID (epoch) and
+    /// the first sequence number.
     pub fn parse_name(name: &str) -> Option<(u64, Epoch, u64)> {
         let mut parts = name.strip_suffix(".jsonl")?.split('-');
         let order = parts.next()?.parse().ok()?;

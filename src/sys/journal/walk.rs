@@ -1,7 +1,9 @@
-//! Reads a whole epoch for commands such as `report`, even while it is being written.
+//! Reads all records of one agent run (epoch) for commands such as `report`, even while they are
+//! being written.
 //!
-//! Each sequence number is reported once, in a line or in a hole. If a failed fsync left a record
-//! in two segments, the older segment wins. Segments that disappear during the walk are skipped.
+//! Each sequence number is reported once, either with its record or as missing. If a failed fsync
+//! left a record in two segments, the copy in the older segment is used. Segments that disappear
+//! during the walk are skipped.
 
 use std::path::{Path, PathBuf};
 

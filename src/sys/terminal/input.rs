@@ -1,8 +1,8 @@
 //! Reads lines from stdin on a dedicated thread.
 //!
 //! A blocking read of stdin cannot be cancelled with std alone. A single thread therefore reads for
-//! the life of the process, and the menu and the live view take turns receiving from it, so that
-//! neither consumes a line meant for the other.
+//! the life of the process. The menu and the live status display take turns receiving its lines, so
+//! that neither consumes a line meant for the other.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::mpsc::{Receiver, sync_channel};

@@ -30,8 +30,8 @@ pub(crate) fn can_draw() -> bool {
     if !io::stdout().is_terminal() || term.as_ref().is_some_and(|term| term == "dumb") {
         return false;
     }
-    // The classic Windows console needs a system call to enable escape sequences. Windows Terminal,
-    // editors and ssh don't, and each of them sets one of these variables.
+    // On Windows, require a variable that Windows Terminal, an editor or ssh sets. The classic
+    // console sets none of them, and needs a system call to enable escape sequences.
     let is_set = |name| env::var_os(name).is_some();
     !cfg!(windows) || ["WT_SESSION", "TERM_PROGRAM", "TERM"].into_iter().any(is_set)
 }
@@ -45,15 +45,15 @@ fn query_size() -> Option<Size> {
         Command::new("stty").arg("size").stdin(terminal).stderr(Stdio::null()).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     let (rows, columns) = text.trim().split_once(' ')?;
-    // A serial console reports 0 for an unknown size.
+    // Reject 0, which a serial console reports when its size is unknown.
     let dimension = |word: &str| word.parse().ok().filter(|dimension| *dimension > 0);
     Some(Size { columns: dimension(columns)?, rows: dimension(rows)? })
 }
 
 #[cfg(not(unix))]
 fn query_size() -> Option<Size> {
-    // Parse by position, because the labels are localized. The numbers of lines and columns always
-    // come first.
+    // Parse the output of `mode` by position, because its labels are localized. The line and column
+    // counts always come first.
     let text = super::child_process::output("mode.com", &["con"])?;
     let mut numbers = text.split_whitespace().filter_map(|word| word.parse::<usize>().ok());
     let lines = numbers.next()?;

@@ -52,7 +52,7 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
 /// Maps a 6-bit value to its base64 character. The value is added to `A`, and the sum is adjusted
 /// wherever the alphabet is not contiguous in ASCII.
 fn encode_sextet(sextet: u8) -> u8 {
-    // All ones if `sextet > last`, because the subtraction then wraps.
+    // Returns all ones if `sextet > last`, in which case the subtraction wraps, and zero otherwise.
     let is_after = |last: u8| (last.wrapping_sub(sextet) >> 7).wrapping_neg();
     let jump = |last: u8, from: u8, to: u8| is_after(last) & to.wrapping_sub(from + 1);
     sextet
@@ -65,8 +65,8 @@ fn encode_sextet(sextet: u8) -> u8 {
 
 /// Maps a character to its 6-bit value, or to 0 if it is not in the alphabet.
 fn decode_sextet(letter: u8) -> u8 {
-    // Yields zero for a character outside `first..=last`, because the subtraction then does not
-    // wrap and its high byte is zero.
+    // Decodes `letter` if it lies in `first..=last`, and returns zero otherwise. The range check
+    // uses a mask to avoid branching.
     let decode_range = |first: u8, last: u8, sextet: u8| {
         let offset = letter.wrapping_sub(first);
         let inside = (u16::from(offset).wrapping_sub(u16::from(last - first) + 1) >> 8) as u8;

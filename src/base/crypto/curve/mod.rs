@@ -63,7 +63,8 @@ impl<const N: usize> Curve<N> {
         let inverse = self.order.inverse(self.order.to_montgomery(s));
         let scalars = [digest, r].map(|a| self.order.product(a, inverse));
         let [x, _] = self.affine(self.multiples([self.base, key], &digits(scalars), 2));
-        // A zero `s` needs no separate check: it makes `x` zero, which cannot equal `r`.
+        // A zero `s` needs no separate check, because it yields `x == 0`, which never equals the
+        // non-zero `r`.
         r != small(0) && self.order.is_reduced(s) && self.order.sum(x, small(0)) == r
     }
 

@@ -91,7 +91,7 @@ fn multiply(a: u128, b: u128) -> u128 {
     let middle = carryless_multiply(a0 ^ a1, b0 ^ b1) ^ high ^ low;
     let high = high ^ middle >> 64;
     let low = low ^ middle << 64;
-    // In reversed bit order, the 255-bit product is misaligned by one bit.
+    // Shift the 255-bit product left by one bit to align it with GCM's reversed bit order.
     let high = high << 1 | low >> 127;
     let low = low << 1;
     // Reduce with x^128 = x^7 + x^2 + x + 1. The reduction itself produces terms above x^127, so

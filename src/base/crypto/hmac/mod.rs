@@ -11,7 +11,7 @@ const OUTER_PAD: u8 = 0x5c;
 /// Computes the HMAC of `message`. The key may have any length, and the result is one digest long.
 pub fn hmac(hash: Hash, key: &[u8], message: &[u8]) -> Vec<u8> {
     let len = hash.block_len();
-    // A key longer than a block is hashed first. The key is then zero-padded to the block size.
+    // Hash the key if it is longer than a block, and then zero-pad it to the block size.
     let mut key = if key.len() > len { hash.digest(key) } else { key.to_vec() };
     key.resize(len, 0);
     let inner = keyed_digest(hash, &key, INNER_PAD, message);

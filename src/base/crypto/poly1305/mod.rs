@@ -10,8 +10,8 @@ pub const BLOCK_LEN: usize = 16;
 const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 4, u64::MAX, 3, 0]);
 
 pub struct Poly1305 {
-    /// The evaluation point `r`, in Montgomery form so that multiplying `sum` by it gives an
-    /// ordinary number.
+    /// The point `r` at which the polynomial is evaluated. It is in Montgomery form, so its
+    /// Montgomery product with an ordinary number is again an ordinary number.
     point: Number<4>,
     sum: Number<4>,
     /// The second half of the one-time key (`s` in the RFC), which is added to the result modulo

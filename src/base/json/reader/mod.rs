@@ -132,7 +132,8 @@ impl<'a> Reader<'a> {
         let mut string = Cow::Borrowed("");
         loop {
             let rest = &self.text[self.pos..];
-            // All other bytes are taken literally (RFC 8259, section 7).
+            // Only quotes, backslashes and control characters need special handling (RFC 8259,
+            // section 7).
             let is_special = |byte: u8| byte < b' ' || matches!(byte, b'"' | b'\\');
             let Some(len) = rest.bytes().position(is_special) else {
                 return Err(SyntaxError { at: open, text: "unterminated string".into() });
@@ -183,7 +184,7 @@ impl<'a> Reader<'a> {
     /// Returns the UTF-16 code unit of the `\uXXXX` escape at byte `pos`, if there is one.
     fn code_unit_at(&self, pos: usize) -> Option<u32> {
         let digits = self.text.get(pos..)?.strip_prefix("\\u")?.get(..4)?;
-        // `from_str_radix` alone would also accept a sign.
+        // Check the digits first, because `from_str_radix` would also accept a sign.
         if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return None;
         }

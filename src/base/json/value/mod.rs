@@ -95,8 +95,8 @@ impl<'a> Value<'a> {
     /// and `-1` all give `None`.
     pub fn u64(self) -> Option<u64> {
         match self.kind() {
-            // `parse` would also accept a leading `+`, but the JSON parser has already rejected
-            // that.
+            // `str::parse` accepts a leading `+`, which is harmless because validated JSON can't
+            // contain one here.
             Kind::Number(text) => text.parse().ok(),
             _ => None,
         }
@@ -124,7 +124,7 @@ impl<'a> Value<'a> {
 
     /// Calls `each` for every item of an array, without collecting the items in memory.
     pub fn each_item(self, mut each: impl FnMut(Value<'a>)) {
-        // This fails only if the value is not an array, in which case it has no items.
+        // Ignore the error, which only means that the value is not an array and so has no items.
         let _ =
             Reader::new(self.text, self.at).array(|reader| Value::skip_next(reader).map(&mut each));
     }

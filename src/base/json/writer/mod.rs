@@ -64,7 +64,7 @@ fn push_char(out: &mut String, char: char) {
         '\n' => out.push_str("\\n"),
         '\r' => out.push_str("\\r"),
         '\t' => out.push_str("\\t"),
-        // These characters are all below U+10000, so no surrogate pair is needed.
+        // Every character that needs escaping is below U+10000, so no surrogate pair is needed.
         _ if needs_escaping(char) => push_fmt(out, format_args!("\\u{:04x}", u32::from(char))),
         _ => out.push(char),
     }

@@ -54,7 +54,8 @@ impl From<&str> for Host {
 }
 
 impl Host {
-    /// Returns the address and the zone if this is an IPv6 address with a zone (RFC 4007).
+    /// Returns the address and its zone ID (the interface name) if this is a scoped IPv6 address
+    /// (RFC 4007).
     pub(crate) fn zoned(&self) -> Option<(Ipv6Addr, &str)> {
         let Host::Name(name) = self else { return None };
         let (ip, zone) = name.split_once('%')?;
@@ -66,13 +67,14 @@ impl Host {
         matches!(self, Host::Ip(IpAddr::V6(_))) || self.zoned().is_some()
     }
 
-    /// Parses an IPv6 address without brackets. A link-local address may have a zone.
+    /// Parses an IPv6 address without brackets. A link-local address may have a zone ID, as in
+    /// `fe80::7%eth0`.
     pub(crate) fn parse_ipv6(text: &str) -> Option<Host> {
         let Some((ip, zone)) = text.split_once('%') else {
             return text.parse::<Ipv6Addr>().ok().map(|ip| Host::Ip(ip.into()));
         };
         let ip: Ipv6Addr = ip.parse().ok()?;
-        // URLs write the percent sign as `%25` (RFC 6874).
+        // Detect a percent sign that is encoded as `%25`, as it is in URLs (RFC 6874).
         let is_encoded = zone.starts_with("25") && zone.contains(char::is_alphabetic);
         let zone = if is_encoded { &zone[2..] } else { zone };
         let is_valid = (1..=ZONE_LEN_MAX).contains(&zone.len())
@@ -91,8 +93,8 @@ impl fmt::Display for Host {
 }
 
 impl HostPort {
-    /// Returns the socket address if the host is an IP address, which needs no name server. The
-    /// result omits any zone.
+    /// Returns the socket address if the host is an IP address and so needs no DNS lookup. Any IPv6
+    /// zone is dropped.
     pub fn literal(&self) -> Option<SocketAddr> {
         let ip = match self.host {
             Host::Ip(ip) => ip,

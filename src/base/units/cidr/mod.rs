@@ -89,8 +89,8 @@ impl AddressFilter {
     /// Deny rules take precedence. If there are any allow rules, the address must match one.
     pub fn denial_reason(&self, ip: IpAddr) -> Option<String> {
         let ip = ip.to_canonical();
-        // Connecting to the unspecified address reaches this host on Linux (see ip(7)) and the
-        // BSDs.
+        // Treat the unspecified address as loopback, because connecting to it reaches this host on
+        // Linux (see ip(7)) and the BSDs.
         let destination = match ip {
             IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
             IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),

@@ -11,16 +11,16 @@ use std::time::Duration;
 use crate::base::units::format_age;
 use crate::model::{Mono, Wall};
 
-/// A clock difference of more than this many milliseconds counts as a sudden jump. Smaller
-/// differences are routine adjustments.
+/// A shift of the wall clock by more than this many milliseconds counts as a jump. Smaller shifts
+/// are routine adjustments.
 const JUMP_MS: u64 = 500;
-/// How long the host's clock must be stable after a step before its time is adopted.
+/// How long the host's clock must be stable after a jump before the new time is trusted.
 pub const STEP_SETTLE_TIME: Duration = Duration::from_secs(300);
-/// The start of 2025. A clock that shows an earlier time has never been set.
+/// The start of 2025. A clock that shows an earlier time is assumed never to have been set.
 pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
 /// How far a clock may lag behind the last persisted timestamp and still be trusted.
 const BEHIND_MAX: Duration = Duration::from_secs(60);
-/// Minimum growth of [`Reading::slept_ms`] that indicates that the host was suspended.
+/// The minimum increase in [`Reading::slept_ms`] that counts as the host having been suspended.
 const SLEPT_MS_MIN: u64 = 2_000;
 
 /// A simultaneous reading of the host's clocks.
@@ -44,8 +44,7 @@ impl Reading {
 pub struct SteadyClock {
     /// This clock's time at monotonic time 0, in milliseconds.
     zero_ms: i64,
-    /// If the host's clock has not been set yet, the earliest time that it must show to count as
-    /// set.
+    /// If the host's clock appears to be unset, this is the time that it must reach to be trusted.
     unset_until: Option<Wall>,
     /// A jump of the host's clock that this clock has not followed yet: the host clock's new
     /// [`Reading::zero_ms`], and when the jump was first seen.
@@ -55,7 +54,7 @@ pub struct SteadyClock {
     latest: Wall,
 }
 
-/// A change in the relation between the host's clock and the steady clock.
+/// An event that `SteadyClock` reports when it diverges from or rejoins the host's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClockChange {
     /// The host's clock jumped by this many milliseconds. The steady clock ignores the jump for
@@ -88,8 +87,8 @@ impl SteadyClock {
 
     /// Returns the current time.
     ///
-    /// If the host's clock is adjusted backwards by less than a step, the result pauses instead of
-    /// decreasing, so that a period that has ended stays ended.
+    /// If the host's clock is adjusted backwards slightly, the returned time stands still instead
+    /// of decreasing, so that an expired deadline stays expired.
     pub fn now(&mut self, mono: Mono) -> Wall {
         self.latest = self.latest.max(self.at(mono));
         self.latest

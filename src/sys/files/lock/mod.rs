@@ -59,8 +59,8 @@ mod system {
     use crate::sys::clock;
 
     const LOCK: &str = "lock";
-    /// How long to wait for a process that holds the abstract socket to also bind the lock socket
-    /// in the data directory.
+    /// How long to wait for a competing process to finish taking the lock, that is, to bind the
+    /// lock socket after it has bound the abstract socket.
     const BIND_TIMEOUT: Duration = Duration::from_secs(1);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -74,12 +74,13 @@ mod system {
     /// Returns whether `held` still locks the directory that `dir` currently refers to.
     pub fn still_locks(held: &DirLock, dir: &Path) -> bool {
         if held.socket.is_some() {
-            // If we are out of file descriptors and cannot check, assume that nothing has changed.
+            // If no socket can be created to check the lock (for lack of file descriptors), assume
+            // that it is still held.
             return UnixDatagram::unbound()
                 .map_or(true, |socket| socket.connect(dir.join(LOCK)).is_ok());
         }
-        // The directory has no lock socket, so identify it by the device and inode numbers in the
-        // abstract socket's name.
+        // Without a lock socket, compare the directory's device and inode numbers with those in the
+        // name of the abstract socket that we hold.
         let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
         let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
         abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)

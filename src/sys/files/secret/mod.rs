@@ -141,8 +141,8 @@ pub enum KeyHolder {
 }
 
 impl KeyHolder {
-    /// Checks that this side of the connection may hold these keys, and derives the agent's keys
-    /// from any master keys.
+    /// Checks that this side of the connection is allowed to use `keys`. On a manager, also derives
+    /// the agent's keys from any master keys.
     fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
         let shown = path.display();
         match (self, keys.first().map(|key| key.agent.as_ref())) {

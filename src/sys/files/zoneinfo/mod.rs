@@ -10,10 +10,10 @@ use crate::base::time_zone::Zone;
 
 /// The system's time zone database.
 const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
-/// The current rule of each zone, for systems that have no database, such as Windows and small
-/// containers. `docs/packaging/zone-rules.sh` generates the file.
+/// The current POSIX `TZ` rule of each time zone, for systems without a time zone database, such as
+/// Windows and small containers. `docs/packaging/zone-rules.sh` generates the file.
 const BUILT_IN_RULES: &str = include_str!("rules.txt");
-/// This machine's zone file, which is usually a link into the database.
+/// This machine's time zone file, which is usually a symlink into the time zone database.
 const LOCALTIME_FILE: &str = "/etc/localtime";
 /// Files in which some systems store the name or rule of their zone: Debian, FreeBSD and OpenWrt.
 const NAME_FILES: [&str; 3] = ["/etc/timezone", "/var/db/zoneinfo", "/etc/TZ"];
@@ -49,7 +49,8 @@ impl ZoneLoader {
 }
 
 fn read_zone_file(name: &str) -> Result<Zone> {
-    // On Windows, any user could create the database's directory.
+    // Use the built-in rules if there is no time zone database. Always use them on Windows, where
+    // any user could create the database's directory.
     if cfg!(not(unix)) || !Path::new(ZONEINFO_DIR).is_dir() {
         return built_in_zone(name).ok_or_else(|| Error::new(format!("unknown time zone {name}")));
     }
@@ -118,14 +119,15 @@ fn system_zone() -> Option<Zone> {
     zone_from_footer(localtime)
 }
 
-/// Returns the zone of a file that lies in a time zone database or is a link into one.
+/// Returns the time zone of a file that is in a time zone database, or is a symlink into one.
 fn zone_from_link(path: &Path) -> Option<Zone> {
     let target = fs::read_link(path).unwrap_or_else(|_| path.to_path_buf());
     let (_, name) = target.to_str()?.rsplit_once("zoneinfo/")?;
     ZoneLoader::default().load(name).ok()
 }
 
-/// Returns the rule at the end of a zone file, for a file whose name is unknown.
+/// Builds a time zone from the POSIX rule at the end of a zone file. This is the fallback when the
+/// zone's name is unknown.
 fn zone_from_footer(path: &Path) -> Option<Zone> {
     let content = read_bounded(path, ZONE_BYTES_MAX).ok()?;
     Zone::from_posix_rule(String::from_utf8_lossy(&content).lines().next_back()?)

@@ -1,13 +1,14 @@
-//! Segment compaction: replaces plain results with summaries, and preserves all other records.
+//! Segment compaction: replaces plain probe results with summaries, and preserves all other
+//! records.
 //!
 //! A result is plain if the probe started on time, succeeded at the first attempt and has no TLS
-//! details. Each run of consecutive plain results becomes one summary line, so other records keep
-//! their sequence numbers. The statistics for a window of up to half an hour go into the window's
-//! first summary lines, so a failure in between costs little more than its own line.
+//! details. Consecutive plain results become one summary line, so other records keep their sequence
+//! numbers. Statistics are collected over windows of up to half an hour and stored in each window's
+//! first summary lines, so a failure within a window adds little more than its own line.
 //!
-//! Readers assume that summarised results were evenly spaced, and only the first and last keep
-//! their exact times. A target therefore starts a new series after a pause or after two consecutive
-//! failures, which preserves the time at which an outage ended.
+//! Only the first and last result of a summarised series keep their exact times, and readers assume
+//! that the rest were evenly spaced. A new series is therefore started after a pause in probing or
+//! after two consecutive failures, which preserves the time at which an outage ended.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -32,12 +33,14 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// Returns the compacted content of a segment, or `None` if it is unreadable or would shrink too
 /// little.
 ///
-/// Records in flight are preserved, and no summary crosses the edge of an in-flight range, so each
-/// manager has either all or none of a summary.
+/// `under_way` lists the ranges of records that were sent to managers but not yet acknowledged.
+/// Those records are preserved, and no summary crosses the boundary of such a range, so each
+/// manager has either all or none of a summary's records.
 ///
-/// A summary entry covers a run of one target's successes. The first `singles` isolated failures per
-/// target and window each start a new entry, which preserves the time at which they ended but costs
-/// space. `singles` must stay below 16, the number of entries that readers can keep in order.
+/// Each entry in a summary covers a series of successful probes of one target. Up to `singles`
+/// isolated failures per target and time window start a new entry, which takes more space but
+/// preserves the time of recovery. `singles` must be less than 16, the number of entries that
+/// readers can keep in order.
 pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Option<String> {
     let text = summarised(segment, under_way, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
@@ -46,9 +49,9 @@ pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Optio
     text.ok().filter(|text| (text.len() as u64) < bytes_max)
 }
 
-/// Replaces a segment with its compacted content. On a full disk, the file is overwritten in place
-/// and then truncated. Until the truncation, the old tail follows the new content, so no sequence
-/// number is missing.
+/// Replaces a segment file with its compacted content. If the disk is full, the file is overwritten
+/// in place and then truncated. A crash between those steps leaves the end of the old content after
+/// the new content, so no sequence number is lost.
 pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
         Err(error) if error.is_disk_full() => disk::overwrite(path, text.as_bytes())
@@ -99,8 +102,8 @@ struct Compactor<'u> {
     window: Window,
 }
 
-/// A time window of results that are summarised together, and the other lines that occur between
-/// them.
+/// The probe results in one time window, which are summarised together, and the other journal lines
+/// between them.
 #[derive(Default)]
 struct Window {
     from: Wall,
@@ -109,8 +112,8 @@ struct Window {
     /// For each target, the index in `rows` at which its current series of successful results is
     /// being collected.
     series_index: HashMap<Name, usize>,
-    /// For each target, how often a failure has ended one series of successful results and started
-    /// another.
+    /// For each target, the number of times that a failure has split its successful results into a
+    /// new series.
     restarts: HashMap<Name, u32>,
 }
 
@@ -154,7 +157,8 @@ impl<'u> Compactor<'u> {
                 self.window.series_index.remove(&target);
             }
             Ok(Body::Start { .. }) => self.window.series_index.clear(),
-            // Timestamps before and after a clock change are not comparable.
+            // Start a new summary when the clock changes, because timestamps from before and after
+            // the change are not comparable.
             Ok(Body::Clock { .. }) => self.flush(),
             Ok(_) | Err(_) => {}
         }
@@ -209,7 +213,7 @@ impl<'u> Compactor<'u> {
     fn flush(&mut self) {
         let window = std::mem::take(&mut self.window);
         let sums = window.rows.into_iter().map(|(target, mut results)| {
-            // The wall clock may have been set back by less than a window.
+            // Sort by time, because the wall clock may have been set back slightly between results.
             results.sort_by_key(|result| result.0);
             TargetSummary::from_results(target, &results)
         });
@@ -223,8 +227,8 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // Each summary line needs its own sequence number. Enough numbers are available
-                    // for all batches, because every summarised result had one.
+                    // Write each batch of statistics as a summary line with its own sequence
+                    // number. There are enough numbers, because every summarised result had one.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;
