@@ -49,8 +49,9 @@ impl Connection {
         }
     }
 
-    /// Performs a TLS handshake with `host`, or with any host if `host` is empty. If `wants_proof`
-    /// is set, the server must prove that it holds the private key of its certificate.
+    /// Performs a TLS handshake for the server name `host`, which is not checked if it is empty. If
+    /// `wants_proof` is set, the server must prove that it holds the private key of its
+    /// certificate.
     ///
     /// The version, cipher and certificate are returned even if the handshake then fails.
     pub fn start_tls(&mut self, host: &str, wants_proof: bool) -> (Option<Tls>, io::Result<()>) {
@@ -102,7 +103,8 @@ impl Connection {
         let bytes = match &mut self.tls {
             Some(tls) => tls.read(&mut self.stream)?,
             None => {
-                // A buffer on the stack would cost every waiting thread another page of memory.
+                // Allocate on the heap, because a stack buffer would cost each waiting thread
+                // another page of memory.
                 let mut bytes = vec![0; READ_BYTES];
                 let count = self.stream.read(&mut bytes)?;
                 bytes.truncate(count);
@@ -116,7 +118,7 @@ impl Connection {
     /// Shuts down the sending side, after a `close_notify` alert if TLS is active.
     pub fn shutdown(&mut self) -> io::Result<()> {
         if let Some(tls) = &mut self.tls {
-            // The connection ends whether or not the alert can be sent.
+            // Ignore a failure to send the alert, because the connection is being closed anyway.
             let _ = tls.close(&mut self.stream);
         }
         self.stream.shutdown_write()
@@ -143,8 +145,9 @@ fn seed() -> io::Result<[u8; 32]> {
 
 /// Decides whether a check passes its TLS step, given the certificate and the handshake's outcome.
 ///
-/// If this is the script's last step (`is_last`), a handshake that this client cannot complete
-/// still passes, provided that the server's certificate was received and `rule` is not `trusted`.
+/// If TLS is the last step of the check's script (`is_last`), the check passes even if this client
+/// cannot complete the handshake, provided that the server's certificate was received and `rule` is
+/// not `trusted`.
 pub(crate) fn evaluate_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,
@@ -165,7 +168,8 @@ pub(crate) fn evaluate_tls(
     };
 
     let mut failure = io_failure("TLS", &error);
-    // Anybody can present a copied certificate, so `trusted` needs a complete handshake.
+    // Require a complete handshake for `CertRule::Trusted`, because anybody can present a copied
+    // certificate.
     let is_certificate_usable = certificate.is_some() && rule != CertRule::Trusted;
     if is_certificate_usable && failure.why == FailureKind::Unsupported {
         if is_last {

@@ -20,8 +20,8 @@ use crate::sys::threads::lock;
 const UNAUTHENTICATED_MAX: usize = 64;
 /// Number of additional slots reserved for addresses that have authenticated with a key before.
 const RESERVED_MAX: usize = 16;
-/// Maximum number of threads for unauthenticated links, including those that wait for a slot.
-/// Further connections wait in the kernel's backlog.
+/// Maximum number of threads that serve unauthenticated connections, including connections that are
+/// waiting for a slot. Further connections wait in the kernel's backlog.
 pub const THREADS_MAX: usize = UNAUTHENTICATED_MAX + RESERVED_MAX + 16;
 /// Maximum time that a connection waits for a slot.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -46,7 +46,7 @@ struct State {
     log: LogLimit,
 }
 
-/// A connection's claim on a slot. Dropping it releases the slot.
+/// A guard that occupies one connection slot until it is dropped.
 pub struct Permit {
     limiter: Arc<ConnectionLimiter>,
     pub peer: SocketAddr,
@@ -104,7 +104,7 @@ impl ConnectionLimiter {
 
     fn close_evicted(&self, peer: SocketAddr, stream: &Weak<TcpStream>) {
         if let Some(stream) = stream.upgrade() {
-            // This only fails if the connection is already closed.
+            // Ignore the error, which only means that the connection is already closed.
             let _ = stream.shutdown(Shutdown::Both);
         }
         self.log(peer, &" closed: too many unauthenticated connections");

@@ -16,8 +16,9 @@ use crate::model::Mono;
 
 /// Maximum number of trusted addresses that are remembered. This is enough for a large fleet.
 const TRUSTED_MAX: usize = 1000;
-/// The minimum idle time before a connection can be evicted in favour of an address that has about
-/// as many idle connections as its own address does. Even a distant peer responds within this time.
+/// How long a connection must be idle before a new connection may evict it, if both source
+/// addresses have about the same number of idle connections. Even a distant peer responds within
+/// this time.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The slots that are in use, and the addresses that may use the reserved ones.

@@ -1,4 +1,4 @@
-//! The control socket, through which a program's owner sends it commands while it runs.
+//! The control socket, through which a running program receives commands from the user who owns it.
 //!
 //! The socket is named `control` and lives in the data directory. Requests and responses are one
 //! line each, and error responses start with `error: `.
@@ -81,7 +81,7 @@ fn serve_on(
             let (accept, token, answer) = &*shared;
             loop {
                 match accept() {
-                    // An error only means that the client has disconnected.
+                    // Ignore errors, which only mean that the client has disconnected.
                     Ok(stream) => drop(handle_connection(stream, token, answer)),
                     Err(_) => clock::sleep(ACCEPT_RETRY_DELAY),
                 }
@@ -160,7 +160,7 @@ mod socket {
         if bound.is_err() {
             let dir = TempDir::new("tcpmon-control-")?;
             socket_path = dir.path.join(CONTROL_SOCKET);
-            // The lock prevents other processes from cleaning up the directory.
+            // Lock the temporary directory, so that other processes don't delete it as stale.
             fallback_dir = Some((files::lock(&dir.path)?, dir));
             bound = UnixListener::bind(&socket_path);
             files::replace(path, socket_path.as_os_str().as_encoded_bytes())?;
@@ -238,7 +238,7 @@ mod loopback {
             .ok_or_else(|| io::Error::other("not a port and a token"))?;
         let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         match TcpStream::connect_timeout(&addr, IO_TIMEOUT) {
-            // The program has exited.
+            // A refused connection means that the program has exited, which is not an error.
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => Ok(None),
             stream => Ok(Some((with_timeouts(stream?, read_timeout)?, format!("{token} ")))),
         }

@@ -14,7 +14,7 @@ pub use crate::compat::in_net_stream::*;
 
 /// How long [`TimedStream::finish`] waits for the peer to close.
 const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
-/// Limits how many reads [`TimedStream::finish`] spends on discarding input.
+/// Maximum number of reads with which [`TimedStream::finish`] drains input.
 const FINISH_READS_MAX: u32 = 64;
 
 /// How far past the deadline the socket's read timeout may extend. This slack avoids a system call
@@ -50,7 +50,8 @@ impl TimedStream {
         }
     }
 
-    /// Wraps a socket to which nothing has been written yet, which makes its first writes cheaper.
+    /// Wraps a socket to which nothing has been written yet, so that the first writes can skip
+    /// setting a timeout.
     pub(crate) fn newly_connected(stream: TcpStream, deadline: Mono) -> TimedStream {
         TimedStream { free_capacity: NEW_SOCKET_CAPACITY, ..TimedStream::new(stream, deadline) }
     }
@@ -130,11 +131,12 @@ impl Write for TimedStream {
             if bytes.len() > this.free_capacity {
                 unless_reset(this.stream.set_write_timeout(Some(timeout)))?;
             }
-            // Nagle's algorithm would delay small writes, except for the first on a connection.
+            // Disable Nagle's algorithm, which delays small writes. Skip this system call for a
+            // small first write, which is never delayed.
             if !this.has_set_nodelay
                 && (this.free_capacity < NEW_SOCKET_CAPACITY || bytes.len() > this.free_capacity)
             {
-                // Not every kind of socket supports this option.
+                // Ignore errors, because not every kind of socket supports `TCP_NODELAY`.
                 let _ = this.stream.set_nodelay(true);
                 this.has_set_nodelay = true;
             }

@@ -52,11 +52,12 @@ pub fn best_path(chain: &Chain<'_>) -> CertPath {
         return path;
     }
 
-    // An environment variable may name a file that does not exist.
+    // Skip missing files, because an environment variable may name a file that does not exist.
     let existing = sources.iter().filter(|(_, modified)| modified.is_some());
     let files: Vec<PathBuf> = existing.map(|(file, _)| file.clone()).collect();
     let mut issuers = load_ca_certificates(&files, |certificate| chain.may_be_from(certificate));
-    // `SSL_CERT_FILE` and `SSL_CERT_DIR` replace the system's certificates.
+    // Use the system's root certificates only if there are no CA files, because `SSL_CERT_FILE` and
+    // `SSL_CERT_DIR` override them.
     let roots = if sources.is_empty() { system_roots() } else { &[] };
     if let Ok(issuers) = &mut issuers {
         issuers.extend(roots.iter().filter(|root| chain.may_be_from(root)).cloned());
@@ -66,7 +67,7 @@ pub fn best_path(chain: &Chain<'_>) -> CertPath {
         path.trust = Trust::NoAuthorities;
     }
 
-    // A failure to read the trust store may be temporary, so it is not cached.
+    // Don't cache a failure to read the trust store, because it may be temporary.
     if issuers.is_ok() {
         lock(&CACHE).insert(sources, digest, path);
     }

@@ -144,7 +144,8 @@ impl Delivery<'_> {
     }
 
     fn read_webhook_file(&self, file: &str, format: &PayloadFormat) -> Result<Endpoint<HttpUrl>> {
-        // Reject a URL here, because a "file not found" error would print it, and it may be secret.
+        // Reject a URL given as a file name, because a "file not found" error would print the URL,
+        // which may be secret.
         if file.contains("://") {
             return Err(Error::new("\"webhook_file\" is a URL instead of a path: use \"webhook\""));
         }
@@ -168,7 +169,8 @@ impl Delivery<'_> {
         let webhook = Webhook { endpoint, format: format.clone(), headers, timeout };
         let send = |message: &Notification| webhook.post(message, &|post| route.post(post));
         match format {
-            // PagerDuty already receives each event in a separate request.
+            // Don't split or shorten PagerDuty messages, because each event is already sent in its
+            // own request.
             PayloadFormat::PagerDuty => send(message),
             PayloadFormat::Alertmanager => oversize::send_split(message, &send),
             _ => oversize::send_shortened(message, &send),

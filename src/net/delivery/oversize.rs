@@ -7,7 +7,7 @@ use crate::net::http::{DeliveryError, Retry};
 type Sender<'a, T> = &'a dyn Fn(&Notification) -> Result<T, DeliveryError>;
 
 /// Sends `message`, halving the number of listed events each time it is rejected as too large. The
-/// last attempt contains only the subject line, which has the counts and the first few names.
+/// last attempt contains only the subject line, which counts the events and names the first few.
 pub(super) fn send_shortened<T>(
     message: &Notification,
     send: Sender<'_, T>,
@@ -36,7 +36,8 @@ pub(super) fn send_split(
     let second = Notification { events, ..first.clone() };
     match send_split(&first, send) {
         Err(failed) if matches!(failed.retry, Retry::After(_) | Retry::Hourly) => Err(failed),
-        // One rejected event must not block the remaining ones.
+        // Send the second half even if the first was rejected, so that one bad event can't block
+        // the rest.
         first_outcome => send_split(&second, send).and(first_outcome),
     }
 }

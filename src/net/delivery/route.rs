@@ -53,7 +53,7 @@ impl<'a> Route<'a> {
             None => post.send(self.resolver),
         };
         outcome.map_err(|failed| match failed.retry {
-            // The server itself has answered, so a proxy would not help.
+            // Don't suggest a proxy if the server itself has answered.
             Retry::Shorter | Retry::SkipMessage | Retry::Hourly if !self.is_proxied() => failed,
             _ => failed.reworded(|message| self.explain(message)),
         })

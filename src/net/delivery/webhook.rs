@@ -48,7 +48,7 @@ impl Webhook {
                 refusals: refusals(&self.format),
             };
             match send(post) {
-                // One rejected event must not block the remaining ones.
+                // Continue after a rejected event, so that it doesn't block the remaining ones.
                 Err(failed) if matches!(failed.retry, Retry::Shorter | Retry::SkipMessage) => {
                     outcome = Err(failed);
                 }
@@ -61,8 +61,8 @@ impl Webhook {
 
 /// Returns the URL to `PUT` the message to, if `url` is that of a Matrix room.
 ///
-/// Matrix requires a transaction ID at the end of the path ("Sending events to a room"). A retry has
-/// the same ID, so the room gets the message only once.
+/// Matrix requires a transaction ID at the end of the path (see "Sending events to a room" in its
+/// specification). A retry has the same ID, so the room gets the message only once.
 fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> {
     let (path, query) = url.target.split_at(url.target.find('?').unwrap_or(url.target.len()));
     if !path.contains("/_matrix/client/") || !path.ends_with("/send/m.room.message") {
@@ -72,12 +72,13 @@ fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> 
     Some(HttpUrl { target: target.into(), ..url.clone() })
 }
 
-/// Returns the HTTP status codes that the given service uses to reject a request permanently. These
-/// differ by service: only 410 is always permanent (RFC 9110, section 15.5.11), and other receivers
-/// may return the rest temporarily, for example while restarting behind a proxy.
+/// Returns the HTTP status codes that the given service uses to reject a request permanently. Only
+/// 410 is permanent for every service (RFC 9110, section 15.5.11). Other codes may be temporary,
+/// for example while a server restarts behind a proxy.
 fn refusals(format: &PayloadFormat) -> PermanentStatuses {
     match format {
-        // Discord restricts clients that repeat invalid requests (see "Rate Limits").
+        // Treat these codes as permanent, because Discord restricts clients that repeat invalid
+        // requests (see "Rate Limits" in its documentation).
         PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404, 410] },
         // See the retry rules in PagerDuty's "Events API v2".
         PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[410] },

@@ -83,8 +83,8 @@ impl DialResult {
         }
     }
 
-    /// Records the decisive connection attempt from one pass over the host's addresses. `timeout`
-    /// is only used in the error message.
+    /// Records the outcome of the attempt that `try_addresses` selected. `timeout` is only used in
+    /// the error message.
     fn record_attempt(
         &mut self,
         attempt: Attempt,
@@ -92,7 +92,8 @@ impl DialResult {
         deadline: Mono,
         timeout: Duration,
     ) {
-        // Windows takes two seconds to report a refusal, so a retry may run out of time first.
+        // Don't replace an earlier refusal with a timeout. Windows takes two seconds to report a
+        // refusal, so a retry may run out of time first.
         let was_refused =
             matches!(&self.outcome, Err(failure) if failure.why == FailureKind::Refused);
         let has_timed_out =
@@ -127,7 +128,7 @@ pub(crate) struct FilteredAddresses {
 }
 
 /// Resolves `address` before `deadline`, keeps the IP addresses of `family`, and splits them into
-/// those that `reach` allows and those that it forbids.
+/// those that the address filter `reach` allows and those that it forbids.
 pub(crate) fn resolve_allowed(
     resolver: &Resolver,
     reach: &AddressFilter,
@@ -149,8 +150,9 @@ pub(crate) fn resolve_allowed(
 /// Connects to `address` before `deadline`.
 ///
 /// If all addresses fail before the deadline, they are tried again, up to `retries` times.
-/// Addresses of another family are skipped. So are addresses outside `reach`, which are listed in
-/// the text of any failure. Surplus connections to other addresses are passed to `close_surplus`.
+/// Addresses of another family are skipped. Addresses that the filter `reach` forbids are skipped
+/// too, and are listed in any error message. If several addresses accept, the extra connections are
+/// passed to `close_surplus`.
 pub fn dial(
     resolver: &Resolver,
     reach: &AddressFilter,
@@ -196,7 +198,8 @@ pub fn dial(
     }
 
     if dialled.addr.is_none() {
-        // A slow name server is not the target's fault.
+        // If name resolution used up the time, report a local failure, because a slow name server
+        // is not the target's fault.
         let why = if dialled.dns.is_some() { FailureKind::Local } else { FailureKind::Timeout };
         let text = format!("connect to {address}: no time left after name resolution");
         dialled.outcome = Err(Failure { why, text });
@@ -251,8 +254,9 @@ fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
         Ok(stream) => stream,
         Err(error) => return Err(disambiguate(error, addr)),
     };
-    // Without a listener, a socket can be assigned its own destination port and connect to itself
-    // (simultaneous open, RFC 9293, section 3.5).
+    // Treat a socket that connected to itself as refused. This can happen if nothing is listening
+    // and the system picks the destination port as the source port (simultaneous open, RFC 9293,
+    // section 3.5).
     if stream.local_addr()? == *addr {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }
@@ -264,12 +268,13 @@ fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
 fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
     let SocketAddr::V6(addr) = addr else { return error };
     match error.kind() {
-        // If the host does have an IPv6 address, this error means that the local ports are used up.
+        // Check for a missing IPv6 address, because `AddrNotAvailable` can also mean that the local
+        // ports are used up.
         io::ErrorKind::AddrNotAvailable if lacks_ipv6_source_address((*addr).into()) => {
             io::Error::other("this host has no IPv6 address to connect from")
         }
-        // This error means that the interface is missing only if the address is link-local.
-        // Otherwise it indicates a blackhole route.
+        // For a link-local address, `InvalidInput` means that no interface was specified. For other
+        // addresses it indicates a blackhole route, and is left unchanged.
         io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => io::Error::other(
             "a link-local address can't be reached without an interface, as in [fe80::7%eth0]",
         ),
@@ -314,7 +319,8 @@ fn connect_failure(
             format!("timed out after {}", format_duration(Duration::from_millis(whole_ms)))
         }
         (ErrorClass::Refused, _) => "refused".to_string(),
-        // The system's messages for these errors are misleading.
+        // Add an explanation, because "permission denied" and "invalid argument" are misleading on
+        // their own.
         (ErrorClass::Unreachable, io::ErrorKind::PermissionDenied) => {
             format!("prohibited by a firewall or route ({system_text})")
         }
@@ -338,7 +344,8 @@ pub(crate) fn is_exhaustion(error: &io::Error) -> bool {
 pub fn failure_kind_of(error: &io::Error) -> FailureKind {
     use io::ErrorKind::*;
     match error.kind() {
-        // A read that times out fails with `EAGAIN` on Unix.
+        // Treat `WouldBlock` as a timeout, because on Unix a read that times out fails with
+        // `EAGAIN`.
         TimedOut | WouldBlock => FailureKind::Timeout,
         _ if error.raw_os_error().is_some() => ErrorClass::of(error).failure_kind(),
         ConnectionRefused => FailureKind::Refused,

@@ -68,7 +68,7 @@ impl Query {
             bytes.extend(field.to_be_bytes());
         }
 
-        // The root has no labels.
+        // Encode each label of the name. The root name `.` has none.
         for label in name.strip_suffix('.').unwrap_or(name).split('.').filter(|_| name != ".") {
             if label.is_empty() || label.len() > LABEL_BYTES_MAX {
                 return None;
@@ -102,7 +102,8 @@ impl Query {
         let is_error = code != ResponseCode::NOERROR && code != ResponseCode::NXDOMAIN;
         let is_truncated = flags & FLAG_TRUNCATED != 0;
         let matches_question = match read_u16(header, 4) {
-            // Some servers omit the question when they refuse a query or truncate a reply.
+            // Accept an error or a truncated reply that has no question section, because some
+            // servers omit it.
             0 => is_error || is_truncated,
             1 => self.is_repeated_in(body),
             _ => false,
@@ -121,7 +122,8 @@ impl Query {
         let name = question.name()?;
         let record_type = RecordType::from_code(question.u16()?)?;
 
-        // The reply repeats the question, so its answers start where the query ends.
+        // Start reading answers at an offset equal to the query's length, because the reply repeats
+        // the question.
         let records = Reader { message, offset: self.bytes.len() }.records(reply.answer_count)?;
         Some(records::answers_for(&name, record_type, &records))
     }

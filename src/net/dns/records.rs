@@ -9,7 +9,7 @@ use crate::model::RecordType;
 const POINTER_MARK: u8 = 0xc0;
 /// The maximum number of pointers in one name, which is the maximum number of its labels.
 const POINTERS_MAX: usize = 127;
-/// The maximum number of aliases between the name in a question and its records.
+/// Maximum length of a chain of aliases (CNAME records) that is followed.
 const ALIASES_MAX: usize = 16;
 const TTL_BYTES: usize = 4;
 
@@ -81,7 +81,7 @@ impl<'a> Reader<'a> {
             RecordType::Txt => self.text()?,
             RecordType::Soa => {
                 let mut data = format!("{} {}", self.name()?, self.name()?);
-                // Read the serial number and the four timers.
+                // Read the SOA record's serial number and four timers.
                 for _ in 0..5 {
                     data.push_str(&format!(" {}", u32::from_be_bytes(self.array()?)));
                 }
@@ -110,7 +110,8 @@ impl<'a> Reader<'a> {
             let [len] = cursor.array()?;
             let is_pointer = len & POINTER_MARK == POINTER_MARK;
             let content = cursor.bytes(if is_pointer { 1 } else { len.into() })?;
-            // The next field starts right after the name's first pointer.
+            // Advance the reader only up to the first compression pointer, because the next field
+            // starts right after it.
             if pointers == 0 {
                 self.offset = cursor.offset;
             }

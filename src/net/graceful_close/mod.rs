@@ -46,8 +46,8 @@ struct LineProtocol {
     greetings: &'static [&'static str],
     /// The line that ends a session. It is sent after a complete greeting or reply.
     goodbye: &'static str,
-    /// The command that ends a session. If the check's script has already sent it, nothing more is
-    /// sent before closing.
+    /// The keyword of the command that ends a session, such as `QUIT`. If the check's script has
+    /// already sent this command, it is not sent again.
     verb: &'static [u8],
 }
 
@@ -70,8 +70,8 @@ const LINE_PROTOCOLS: [LineProtocol; 4] = [
 #[derive(Debug, Default)]
 pub struct GracefulClose {
     protocol: Protocol,
-    /// The first bytes received from the server or, once a request has been sent, the reply to the
-    /// latest request.
+    /// The start of the server's greeting, or of its reply to the latest request if one has been
+    /// sent.
     received: Vec<u8>,
     has_sent: bool,
     /// Whether the server sent a greeting that must be answered before closing.
@@ -88,8 +88,8 @@ enum Protocol {
     Lines(&'static LineProtocol),
     MySql(MySql),
     Postgres,
-    /// The server will close the connection after its response. If we closed it first, the server
-    /// might abort the request.
+    /// The server will close the connection after its response. We wait for that, because closing
+    /// first might abort the request.
     AwaitingClose,
     /// The session has ended, or can be ended by simply closing the connection.
     Other,
@@ -116,8 +116,8 @@ impl GracefulClose {
     fn identify(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
         self.protocol = match protocol_of(&self.received) {
-            // If the client has already sent data, that counts as its answer to the server's
-            // greeting, so no further answer is needed.
+            // Don't answer the server's greeting if the client has already sent data, which counts
+            // as the answer.
             Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
             Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
             protocol => protocol,
@@ -179,14 +179,14 @@ impl GracefulClose {
         !matches!(self.protocol, Protocol::Banner | Protocol::AwaitingClose | Protocol::Other)
     }
 
-    /// Returns whether the messages that end the session depend on the server's replies. If so,
-    /// they are sent instead of the final `send` steps of the check's script.
+    /// Returns whether the graceful close replaces the final `send` steps of the check's script.
+    /// This is the case for MySQL, where the closing messages depend on the server's replies.
     pub fn overrides_script_goodbye(&self) -> bool {
         matches!(self.protocol, Protocol::MySql(_))
     }
 
-    /// Returns the reason not to send `request`, if the server would count it as an error against
-    /// this host.
+    /// Returns a reason not to send `request`, if the server would count it against this host as a
+    /// connection error.
     pub fn reason_not_to_send(&self, request: &[u8]) -> Option<&'static str> {
         match &self.protocol {
             Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {
@@ -207,8 +207,8 @@ impl GracefulClose {
             },
             Protocol::Lines(_) if !is_complete_reply(&self.received) => return CloseStep::Receive,
             Protocol::Lines(lines) => Some(lines.goodbye.into()),
-            // PostgreSQL logs nothing if a client closes instead of sending a password, but it logs
-            // a Terminate message at that point as an error.
+            // Don't send Terminate before authentication has succeeded. PostgreSQL would log that
+            // as an error, whereas it logs nothing if the client just disconnects.
             Protocol::Postgres if !self.received.starts_with(POSTGRES_AUTHENTICATED) => None,
             Protocol::Postgres if !is_postgres_ready(&self.received) => return CloseStep::Receive,
             Protocol::Postgres => Some(POSTGRES_TERMINATE.to_vec()),
@@ -299,7 +299,7 @@ struct MySql {
 
 /// How a client responds to a MySQL server's last packet.
 enum MySqlAnswer {
-    /// The packet has not arrived yet.
+    /// The server's next packet has not arrived yet.
     Wait,
     /// Send this packet, and wait for the next.
     Continue(Vec<u8>),

@@ -65,7 +65,7 @@ impl Access {
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_cross_site_embed() {
-            // Browsers attach saved credentials to cross-site requests, so ignore the credentials.
+            // Ignore any credentials, because browsers attach saved ones to cross-site requests.
             if self.is_public {
                 return Ok(Grant::Public);
             }
@@ -75,8 +75,8 @@ impl Access {
         match &self.token_file {
             Some(file) if presented.is_some() || !self.is_public => {
                 match verify_token(file, presented.and_then(extract_token), BASIC) {
-                    // The password may be meant for a reverse proxy that forwarded it, so show the
-                    // public page instead of an error.
+                    // Show the public page instead of an error, because the wrong password may have
+                    // been meant for a reverse proxy, which forwarded it.
                     Err(_) if self.is_public && presented.is_some_and(is_basic_auth) => {
                         Ok(Grant::Public)
                     }
@@ -180,8 +180,8 @@ fn extract_token(header: &str) -> Option<String> {
     pair.split_once(':').map(|(_, password)| password.to_string())
 }
 
-/// Returns whether a `Host` header names the loopback interface. An empty header is accepted,
-/// because browsers always send one.
+/// Returns whether a `Host` header names the loopback interface. An empty value is accepted too,
+/// because it can't have come from a browser.
 fn is_loopback_host(host: &str) -> bool {
     let whole: Result<HostPort, String> = host.parse().or_else(|_| format!("{host}:80").parse());
     host.is_empty() || whole.is_ok_and(|host| host.is_loopback())

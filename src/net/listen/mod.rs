@@ -34,7 +34,8 @@ pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
 
 /// Returns whether `ip` is assigned to this host.
 pub fn is_local_address(ip: IpAddr) -> bool {
-    // A simulation must not depend on the IP addresses of the machine that runs it.
+    // In a simulation, treat only loopback as local, so that the result doesn't depend on the
+    // machine that runs it.
     #[cfg(test)]
     if crate::sys::clock::simulated::is_on() {
         return ip.is_loopback();
@@ -55,7 +56,8 @@ pub fn local_addr(listener: &TcpListener) -> Result<SocketAddr> {
 ///
 /// No packets are sent: connecting a UDP socket only looks up the route.
 pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
-    // Documentation addresses (RFC 5737, RFC 3849) are reached through the default route.
+    // Look up the route to an address reserved for documentation (RFC 5737, RFC 3849), which yields
+    // the default route.
     let remote = if any.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
     let local = UdpSocket::bind((any, 0)).and_then(|socket| {
         socket.connect(remote)?;
@@ -79,7 +81,7 @@ pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {
 /// Returns a connected pair of sockets, without opening a listener.
 #[cfg(unix)]
 pub fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {
-    // `TcpStream` can wrap any stream socket.
+    // Use Unix domain sockets, since `TcpStream` can wrap any stream socket.
     let (ours, theirs) = UnixStream::pair()?;
     Ok((OwnedFd::from(ours).into(), OwnedFd::from(theirs).into()))
 }
@@ -136,7 +138,7 @@ pub fn serve_until<H>(
         });
         match outcome {
             Ok(()) => {}
-            // The peer disconnected while it was waiting in the backlog.
+            // Ignore a peer that disconnected while it was waiting in the backlog.
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
             Err(error) => {
                 let cause = tidy_os_message(&error.to_string());
@@ -151,7 +153,8 @@ pub fn serve_until<H>(
 /// unaffected.
 pub fn stop(should_stop: &AtomicBool, bound: SocketAddr) {
     should_stop.store(true, Ordering::SeqCst);
-    // If this fails, the listener is closed or its backlog is full, so `accept` isn't blocked.
+    // Connect in order to wake the accept loop. Errors can be ignored: they mean that the listener
+    // is closed or its backlog is full, so `accept` isn't blocked.
     let _ = TcpStream::connect_timeout(&reachable(bound), WAKE_TIMEOUT);
 }
 

@@ -71,8 +71,8 @@ pub(crate) enum PingError {
 /// request's timeout.
 pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let mut ping = Ping::start(request)?;
-    // On the BSDs, `ping` prints an ICMP error immediately, but we can read its output only after
-    // the process has exited.
+    // Wait beyond the timeout for `ping` to exit. On the BSDs it prints an ICMP error immediately,
+    // but its output can be read only after it has exited.
     let deadline = clock::mono().after(request.timeout + EXIT_GRACE);
     let _ = child_process::wait(&mut ping.child, deadline);
     ping.poll().unwrap_or(Ok(EchoOutcome::Lost))
@@ -126,7 +126,7 @@ impl Ping {
 
 impl Drop for Ping {
     fn drop(&mut self) {
-        // Neither call has an effect if the process has already been reaped.
+        // Ignore errors, because the process may already have exited and been reaped.
         let _ = self.child.kill();
         let _ = self.child.wait();
         RUNNING.fetch_sub(1, Ordering::Relaxed);
@@ -145,7 +145,8 @@ fn spawn(variant: &Variant, arguments: &[String]) -> io::Result<Child> {
 
 fn spawn_at(path: &str, arguments: &[String]) -> io::Result<Child> {
     let mut command = Command::new(path);
-    // Other locales translate the messages and change the decimal separator.
+    // Force the C locale, because other locales translate the output and change the decimal
+    // separator.
     command.args(arguments).env("LC_ALL", "C");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
 }
@@ -160,7 +161,8 @@ fn explain_spawn_error(error: &io::Error) -> PingError {
             "the ping program was not found; install it (iputils-ping on Debian) or add it to PATH"
                 .to_string()
         }
-        // Linux refuses to start a program whose file capabilities are outside the bounding set.
+        // Suggest `CAP_NET_RAW`, because Linux refuses to start a program whose file capabilities
+        // are outside the bounding set.
         _ => format!(
             "cannot start ping: {cause}; install a ping that this user may run, and allow \
              CAP_NET_RAW in the service or container"
@@ -171,7 +173,7 @@ fn explain_spawn_error(error: &io::Error) -> PingError {
 fn read_text(stream: Option<impl Read>) -> String {
     let mut bytes = Vec::new();
     if let Some(stream) = stream {
-        // A read error leaves the output incomplete, which the parser reports.
+        // Ignore a read error, because the parser reports incomplete output.
         let _ = stream.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes);
     }
     String::from_utf8_lossy(&bytes).into_owned()

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::EchoOutcome;
 use crate::base::text::{escape, truncate};
 
-/// The maximum length of the message from `ping` that is quoted in an error. It leaves room for a
+/// Maximum number of bytes of `ping`'s output to quote in an error, chosen to leave space for a
 /// hint.
 const MESSAGE_BYTES_MAX: usize = 100;
 
@@ -47,7 +47,8 @@ pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<Ech
     }
 
     let was_sent = output.stdout.lines().any(|line| line.starts_with("1 packets transmitted, 0 "));
-    // macOS and FreeBSD count a reply that arrives after `-W` as received, but don't print it.
+    // Treat a reply that arrives after the `-W` timeout as lost. macOS and FreeBSD count it as
+    // received, but don't print it.
     let was_late = output.stdout.contains("packets out of wait time");
     if was_sent || was_late { Ok(EchoOutcome::Lost) } else { Err(explain_failure(output)) }
 }

@@ -16,7 +16,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2000);
 enum WaitOption {
     Seconds(&'static str),
     Millis(&'static str),
-    /// Some supported releases have no such option, so the caller must kill the process.
+    /// `ping` has no timeout option on some supported releases of this system, so the caller must
+    /// kill the process.
     Missing,
 }
 
@@ -34,8 +35,8 @@ pub(super) struct Variant {
     options: &'static [&'static str],
     wait: WaitOption,
     ttl_option: &'static str,
-    /// Whether the program prints ICMP errors only with `-v`. That option also prints the errors that
-    /// are meant for other processes, so it is passed only to find the router at a given TTL.
+    /// Whether `ping` prints ICMP errors only with `-v`. Because `-v` also prints errors that are
+    /// meant for other processes, it is passed only for requests that set a TTL.
     hides_errors: bool,
     pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
 }
@@ -68,7 +69,7 @@ const VARIANTS: &[Variant] = &[
         ttl_option: "-h",
         ..BSD
     },
-    // FreeBSD's `ping` has supported IPv6 since release 13.
+    // This variant covers IPv6 too, which FreeBSD's `ping` has supported since release 13.
     Variant {
         systems: &["macos", "dragonfly", "freebsd"],
         wait: WaitOption::Millis("-W"),

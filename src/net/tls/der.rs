@@ -2,7 +2,8 @@
 
 use super::bytes::Bytes;
 
-// Universal tags. Optional fields have context-specific tags instead.
+// The tag of an ASN.1 BOOLEAN. This and the following constants are universal tags; optional fields
+// have context-specific tags instead.
 pub const BOOLEAN: u8 = 0x01;
 pub const BITS: u8 = 0x03;
 pub const SEQUENCE: u8 = 0x30;

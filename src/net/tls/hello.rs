@@ -36,8 +36,8 @@ pub enum Offer {
     #[default]
     Usable,
     /// Offers nearly all ciphers and groups, including those that this client can't use. A server
-    /// that rejected the usable ones can then pick another, which shows that it works and, before
-    /// TLS 1.3, reveals its certificate.
+    /// that has rejected the usable ones can then choose another, which shows that it works. Before
+    /// TLS 1.3, such a server also reveals its certificate.
     Full,
 }
 
@@ -67,11 +67,11 @@ const CIPHERS: [(u16, &str, Option<Cipher>); 17] = [
 const RARE_CIPHERS: &[&[u16]] = &[
     // Cipher suites for TLS 1.3 with AES-CCM.
     &[0x1304, 0x1305],
-    // ECDHE and RSA with AES-CBC and SHA-2.
+    // Cipher suites that use ECDHE or RSA with AES-CBC and SHA-2.
     &[0xc023, 0xc024, 0xc027, 0xc028, 0x003c, 0x003d],
-    // DHE-RSA with AES or ChaCha20.
+    // Cipher suites that use DHE-RSA with AES or ChaCha20.
     &[0x009e, 0x009f, 0xccaa, 0x0067, 0x006b, 0x0033, 0x0039],
-    // DHE-DSS with AES.
+    // Cipher suites that use DHE-DSS with AES.
     &[0x00a2, 0x00a3, 0x0040, 0x006a, 0x0032, 0x0038],
     // Cipher suites that use AES-CCM.
     &[
@@ -86,7 +86,7 @@ const RARE_CIPHERS: &[&[u16]] = &[
         0x00c4,
     ],
     &[0xc07a, 0xc07b, 0xc086, 0xc087, 0xc08a, 0xc08b],
-    // Pre-shared keys with AES.
+    // Cipher suites that use pre-shared keys with AES.
     &[0x00a8, 0x00a9, 0x008c, 0x00ae, 0xc035, 0xc037],
     // Cipher suites that use 3DES, SEED or RC4.
     &[0xc008, 0xc012, 0x0016, 0x0013, 0x000a, 0x0096, 0xc007, 0xc011, 0x0005, 0x0004],
@@ -151,14 +151,15 @@ impl Client<'_> {
         }
     }
 
-    /// Encodes the ClientHello (section 4.1.2). `share` is a group and the client's key share for
-    /// it, and `cookie` is the extension to echo from a HelloRetryRequest.
+    /// Encodes the ClientHello (RFC 8446, section 4.1.2). `share` is a group and the client's key
+    /// share for it, and `cookie` is the extension to echo from a HelloRetryRequest.
     pub fn hello(&self, share: (usize, &[u8]), cookie: &[u8]) -> Vec<u8> {
         let mut out = vec![CLIENT_HELLO];
         write_length_prefixed(&mut out, 3, |out| {
             out.extend([3, 3]);
             out.extend(self.random);
-            // Some middleboxes drop a hello without a session ID (appendix D.4).
+            // Include a session ID, because some middleboxes drop a ClientHello without one (RFC
+            // 8446, appendix D.4).
             write_length_prefixed(out, 1, |out| out.extend(self.session));
             write_codes(out, &self.cipher_suites());
             out.extend([1, 0]);
@@ -268,7 +269,7 @@ fn write_codes(out: &mut Vec<u8>, codes: &[u16]) {
     });
 }
 
-/// A ServerHello (section 4.1.3) of any TLS version, or a HelloRetryRequest.
+/// A ServerHello (RFC 8446, section 4.1.3) of any TLS version, or a HelloRetryRequest.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ServerHello<'a> {
     pub version: usize,
@@ -289,7 +290,7 @@ impl<'a> ServerHello<'a> {
         let cipher = body.number(2)?;
         body.take(1)?;
         let mut hello = ServerHello { version, random, cipher, ..ServerHello::default() };
-        // Before TLS 1.3, the list of extensions is optional.
+        // Accept a missing list of extensions, which is optional before TLS 1.3.
         let mut extensions = Bytes(if body.0.is_empty() { &[] } else { body.length_prefixed(2)? });
         while !extensions.0.is_empty() {
             let kind = extensions.number(2)?;
@@ -310,7 +311,8 @@ impl<'a> ServerHello<'a> {
         self.random == sha256(b"HelloRetryRequest")
     }
 
-    /// Returns whether the server's random value signals a version downgrade (section 4.1.3).
+    /// Returns whether the server's random value signals a version downgrade (RFC 8446, section
+    /// 4.1.3).
     pub fn is_downgraded(&self) -> bool {
         let mark = self.random[24..].strip_prefix(b"DOWNGRD");
         self.version != VERSION_1_3 && mark.is_some_and(|rest| matches!(rest, [0 | 1]))

@@ -1,5 +1,5 @@
-//! The TLS 1.3 key schedule (section 7), and record protection for TLS 1.3 (section 5.2) and TLS
-//! 1.2 (RFC 5246, section 6.2.3.3).
+//! The TLS 1.3 key schedule (RFC 8446, section 7), and record protection for TLS 1.3 (section 5.2)
+//! and TLS 1.2 (RFC 5246, section 6.2.3.3).
 
 use super::bytes::{frame_record, write_length_prefixed};
 use crate::base::crypto::{Hash, gcm_open, gcm_seal, hkdf_expand, hmac, open, seal};
@@ -14,14 +14,15 @@ const NONCE_LEN: usize = 8;
 /// The content type of application data. In TLS 1.3, every encrypted record has this outer type.
 pub const DATA: u8 = 23;
 
-/// Computes Derive-Secret (section 7.1). `context` is the transcript hash, not the messages.
+/// Computes Derive-Secret (RFC 8446, section 7.1). `context` is the transcript hash, not the
+/// messages.
 pub fn derive(hash: Hash, secret: &[u8], label: &str, context: &[u8]) -> Secret {
     let mut derived = vec![0; secret.len()];
     expand(hash, secret, label, context, &mut derived);
     derived
 }
 
-/// HKDF-Expand-Label.
+/// Computes HKDF-Expand-Label (RFC 8446, section 7.1).
 fn expand(hash: Hash, secret: &[u8], label: &str, context: &[u8], out: &mut [u8]) {
     let mut info = (out.len() as u16).to_be_bytes().to_vec();
     write_length_prefixed(&mut info, 1, |out| out.extend(format!("tls13 {label}").bytes()));
@@ -107,12 +108,12 @@ impl TrafficKeys {
         self.secret.is_empty()
     }
 
-    /// Derives the keys to use after a KeyUpdate (section 7.2).
+    /// Derives the keys to use after a KeyUpdate (RFC 8446, section 7.2).
     pub fn next(&self) -> TrafficKeys {
         TrafficKeys::new(self.cipher, derive(self.cipher.hash(), &self.secret, "traffic upd", &[]))
     }
 
-    /// Computes the `verify_data` of a Finished message (section 4.4.4).
+    /// Computes the `verify_data` of a Finished message (RFC 8446, section 4.4.4).
     pub fn finished(&self, transcript: &[u8]) -> Vec<u8> {
         let hash = self.cipher.hash();
         hmac(hash, &derive(hash, &self.secret, "finished", &[]), &hash.digest(transcript))
@@ -163,7 +164,7 @@ impl TrafficKeys {
         if header[0] != DATA || !self.decrypt(&nonce, header, &mut text, &tag) {
             return None;
         }
-        // The real content type follows the plaintext, and may be followed by zero padding.
+        // Skip the zero padding to find the real content type, which follows the plaintext.
         let end = text.iter().rposition(|byte| *byte != 0)?;
         let kind = text[end];
         text.truncate(end);

@@ -4,7 +4,7 @@ use super::der::{SEQUENCE, first_with_tag};
 use super::x509::{DNS_NAME, IP_ADDRESS, X509, attributes};
 use crate::base::crypto::sha256;
 
-// GeneralName tags.
+// The ASN.1 tags of the `GeneralName` variants, which identify the kind of a name in a certificate.
 const MAIL_ADDRESS: u8 = 0x81;
 const URI: u8 = 0x86;
 const DIRECTORY_NAME: u8 = 0xa4;
@@ -15,7 +15,7 @@ const MAIL_ATTRIBUTE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 1];
 const TEXTS: [u8; 5] = [12, 19, 20, 22, 26];
 const WIDE_TEXT: u8 = 30;
 
-/// Returns the labels with which blackbox_exporter identifies a certificate.
+/// Returns the Prometheus labels with which blackbox_exporter identifies a certificate.
 pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
     let own = X509::read(certificate)?;
     let hosts = own.names().filter(|(kind, _)| *kind == DNS_NAME);
@@ -65,7 +65,7 @@ pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
         DNS_NAME => Some(is_subdomain(name, tree) || name.eq_ignore_ascii_case(tree)),
         MAIL_ADDRESS => {
             let (local_part, host) = split_last(name, b'@')?;
-            // The part of an e-mail address before the `@` is case-sensitive.
+            // Compare the part before the `@` exactly, because it is case-sensitive.
             let matches_local_part =
                 |required: &[u8]| required.is_empty() || required == local_part;
             Some(match split_last(tree, b'@') {
@@ -107,8 +107,8 @@ fn is_subdomain(name: &[u8], end: &[u8]) -> bool {
     at_label_boundary && !prefix.is_empty() && suffix.eq_ignore_ascii_case(end)
 }
 
-/// Matches a host against a constraint: a leading dot matches subdomains, and anything else only
-/// that exact host.
+/// Returns whether `host` matches the name constraint `tree`. A constraint with a leading dot
+/// matches subdomains, and any other constraint matches only that exact host.
 fn is_host(host: &[u8], tree: &[u8]) -> bool {
     if tree.starts_with(b".") { is_subdomain(host, tree) } else { host.eq_ignore_ascii_case(tree) }
 }

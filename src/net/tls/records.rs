@@ -1,4 +1,5 @@
-//! The record layer (section 5): reads and decrypts records, and reassembles handshake messages.
+//! The record layer (RFC 8446, section 5): reads and decrypts records, and reassembles handshake
+//! messages.
 
 use std::io::{self, Read};
 
@@ -22,7 +23,8 @@ pub const ALERT: u8 = 21;
 pub const HANDSHAKE: u8 = 22;
 
 pub const CLOSE_NOTIFY: u8 = 0;
-/// A warning alert, after which the server continues with its default certificate.
+/// The `unrecognized_name` alert. If it is only a warning, the server continues with its default
+/// certificate.
 const UNRECOGNIZED_NAME: u8 = 112;
 
 /// The receiving side of a TLS connection.
@@ -59,13 +61,14 @@ impl RecordLayer {
                 (ALERT, [1, UNRECOGNIZED_NAME]) => {}
                 (ALERT, [_, alert]) => return Err(Alert(*alert).into()),
                 (HANDSHAKE, _) => self.messages.extend_from_slice(&content),
-                // In TLS 1.3, ChangeCipherSpec is sent only for middlebox compatibility.
+                // Activate the pending TLS 1.2 keys, if any. TLS 1.3 sends ChangeCipherSpec only
+                // for middlebox compatibility.
                 (CHANGE_CIPHER, [1]) => {
                     if let Some(keys) = self.pending_keys.take() {
                         self.change_keys(keys)?;
                     }
                 }
-                // Empty records are allowed, to obscure traffic patterns.
+                // Skip empty records, which a server may send to obscure traffic patterns.
                 (DATA, []) => {}
                 _ => return Err(protocol_error("unexpected TLS record")),
             }

@@ -18,7 +18,7 @@ use super::unsupported;
 const HANDSHAKE_FAILURE: u8 = 40;
 const INTERNAL_ERROR: u8 = 80;
 
-/// Alerts (section 6) with which a working server rejects an incompatible client.
+/// Alerts (RFC 8446, section 6) with which a working server rejects an incompatible client.
 const MISMATCH_ALERTS: [(u8, &str); 7] = [
     (HANDSHAKE_FAILURE, "handshake_failure"),
     (47, "illegal_parameter"),
@@ -76,8 +76,8 @@ impl fmt::Display for Refusal {
 
 impl Error for Refusal {}
 
-/// Returns whether the server rejected the handshake, in which case an [`Offer`] with more cipher
-/// suites might succeed.
+/// Returns whether the server rejected the handshake, in which case a retry with more cipher suites
+/// (see [`Offer`]) might succeed.
 pub(crate) fn is_refusal(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|payload| payload.is::<Refusal>())
 }
@@ -85,8 +85,8 @@ pub(crate) fn is_refusal(error: &io::Error) -> bool {
 /// The client's state when a handshake failed.
 pub(super) struct FailedHandshake {
     pub offer: Offer,
-    /// Whether the server may require a server name (SNI): our ClientHello had none, and the server
-    /// failed to answer it.
+    /// Whether the server may require SNI: our ClientHello had no server name, and the server did
+    /// not reply with a ServerHello.
     pub may_need_name: bool,
     pub withheld_certificate: bool,
 }
@@ -95,7 +95,8 @@ impl FailedHandshake {
     /// Turns a handshake error into a more specific one, based on how far the handshake got.
     pub fn explain(&self, error: io::Error) -> io::Error {
         let alert = Alert::from_error(&error);
-        // Some servers, such as those on Windows, close the connection instead of sending an alert.
+        // Treat a closed connection like an alert, because some servers, such as those on Windows,
+        // reject a handshake by closing.
         let is_closed =
             matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
         if alert.is_none() && !is_closed {

@@ -18,7 +18,7 @@ const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 /// Minimum RSA modulus length that is considered secure.
 const RSA_BYTES_MIN: usize = 2048 / 8;
 
-/// The supported signature schemes (section 4.2.3), in order of preference.
+/// The supported signature schemes (RFC 8446, section 4.2.3), in order of preference.
 pub const SCHEMES: [(u16, Scheme); 13] = [
     (0x0403, Scheme::Ecdsa(Hash::Sha256)),
     (0x0503, Scheme::Ecdsa(Hash::Sha384)),

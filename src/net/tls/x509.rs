@@ -65,7 +65,8 @@ impl<'a> X509<'a> {
         let extensions = parts.find(|(kind, _)| *kind == EXTENSIONS);
         let extensions =
             extensions.and_then(|(_, list)| first_with_tag(list, SEQUENCE)).unwrap_or_default();
-        // Only the inner algorithm identifier is signed, so the outer one must match it.
+        // Discard the outer algorithm identifier unless it matches the inner one, because only the
+        // inner one is signed.
         let algorithm = if inner == algorithm { algorithm } else { &[] };
         Some(X509 {
             whole,

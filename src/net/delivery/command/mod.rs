@@ -61,7 +61,8 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
 
 fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> io::Result<Child> {
     let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
-    // Platforms differ in whether they resolve a relative path before or after changing directory.
+    // Make a relative program path absolute, because platforms differ in whether they resolve it
+    // before or after changing the working directory.
     let is_path = program.contains(std::path::is_separator);
     let path = if is_path { absolute(dir.join(program))? } else { PathBuf::from(program) };
     let mut command = Command::new(&path);
@@ -87,7 +88,7 @@ fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> 
 
 /// Replaces misleading OS errors with their likely cause.
 fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
-    // A missing interpreter or library is reported as if the program itself were missing.
+    // If the program exists, report "not found" as a missing interpreter or library.
     if error.kind() == io::ErrorKind::NotFound && path.is_file() && dir.is_dir() {
         return io::Error::other(
             "a library or the interpreter in its first line is missing; check also that the line does not end with CR LF",

@@ -87,8 +87,8 @@ fn mailbox_words(mailbox: &Mailbox, separator: &str) -> Vec<String> {
     words
 }
 
-/// Splits `text` into the words of a header. If it has a character for which `is_plain` is false,
-/// or would be mistaken for encoded text, all of it is encoded (RFC 2047).
+/// Splits `text` into the words of an e-mail header. The whole text is encoded (RFC 2047) if any
+/// character fails `is_plain`, or if the text could be mistaken for an encoded word.
 fn words(text: &str, is_plain: fn(char) -> bool) -> Vec<String> {
     let needs_no_encoding = text.split(' ').all(|word| {
         !word.is_empty() && word.len() < ENCODED_LINE_LEN_MAX && word.chars().all(is_plain)
@@ -100,7 +100,7 @@ fn words(text: &str, is_plain: fn(char) -> bool) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = text;
     while !rest.is_empty() {
-        // A character must not be split across two words.
+        // Cut at a character boundary, because a character must not span two encoded words.
         let part = text::truncate(rest, ENCODED_WORD_BYTES_MAX);
         let mut encoded = Vec::new();
         base64_encode(part.as_bytes(), &mut encoded);
@@ -115,11 +115,11 @@ fn quoted_printable(line: &str) -> String {
     let mut out = String::new();
     let mut line_len = 0;
     for (index, byte) in line.bytes().enumerate() {
-        // Relays may remove a space at the end of a line.
+        // Encode a space at the end of a line, because relays may strip it.
         let is_inner_space = byte == b' ' && index + 1 < line.len();
         let is_literal = is_inner_space || (byte.is_ascii_graphic() && byte != b'=');
         let encoded = if is_literal { char::from(byte).into() } else { format!("={byte:02X}") };
-        // The `=` of a soft line break needs the last column.
+        // Break the line early enough to leave a column for the `=` of the soft line break.
         if line_len + encoded.len() >= ENCODED_LINE_LEN_MAX {
             out += "=\r\n";
             line_len = 0;

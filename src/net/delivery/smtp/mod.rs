@@ -187,7 +187,8 @@ impl Server<'_> {
 
     /// Performs the TLS handshake. Returns whether the certificate is trusted.
     fn start_tls(&self, session: &mut Session) -> Result<bool, SessionError> {
-        // If plain text would be acceptable, then any certificate is acceptable too (RFC 7435).
+        // Accept any certificate by default if TLS is optional, because even plain text would be
+        // acceptable (RFC 7435).
         let is_opportunistic = !self.url.is_implicit_tls && self.login.is_none();
         let default = if is_opportunistic { CertRule::Warn } else { CertRule::Trusted };
         match session.start_tls(&self.url.address.host.to_string(), self.cert.unwrap_or(default)) {
@@ -255,13 +256,14 @@ impl Server<'_> {
             if reply.code == SERVICE_CLOSING {
                 return Err(failed);
             }
-            // The message has not been sent yet, so reply code 552 means "mailbox full" rather than
-            // "message too large".
+            // Don't retry with a shorter message: in reply to `RCPT TO`, code 552 means "mailbox
+            // full" rather than "message too large".
             if failed.retry == Retry::Shorter {
                 failed.retry = Retry::SkipMessage;
             }
             let is_temporary = !reply.is_permanent_failure();
-            // If any recipient may be accepted later, the message must be retried.
+            // Prefer a temporary failure to a permanent one, so that the message is retried if any
+            // recipient may be accepted later.
             if is_temporary || failure.is_none() {
                 failure = Some(failed);
             }
@@ -355,8 +357,8 @@ fn log_in(
     Err(DeliveryError { error: format!("{text}; {hint}").into(), retry: Retry::Hourly })
 }
 
-/// Doubles the dot at the start of a line, so that no line ends the message (RFC 5321, section 4.5.2).
-/// The first line is a header, and never starts with a dot.
+/// Doubles every dot that starts a line, so that no line is mistaken for the end of the message
+/// (RFC 5321, section 4.5.2). The first line is a header, and never starts with a dot.
 fn stuff_dots(content: &str) -> String {
     content.replace("\r\n.", "\r\n..")
 }

@@ -23,8 +23,8 @@ impl Reply {
         let mut len = 0;
         for line in input.split_inclusive(|byte| *byte == b'\n') {
             len += line.len();
-            // A server that speaks another protocol may never send a line feed, so reject it by its
-            // first byte.
+            // Check the first byte without waiting for a complete line, because a server that
+            // speaks another protocol may never send a line feed.
             if len > REPLY_BYTES_MAX || !matches!(line[0], b'2'..=b'5') {
                 return Err(Malformed);
             }
@@ -61,9 +61,10 @@ impl Reply {
     /// server does not offer the extension.
     pub(super) fn extension(&self, keyword: &str) -> Option<Vec<String>> {
         let mut parameters: Option<Vec<String>> = None;
-        // The first line holds the server's name.
+        // Skip the first line, which holds the server's name.
         for line in self.lines.iter().skip(1) {
-            // Some servers still write `AUTH=LOGIN`, as a draft of RFC 2554 did.
+            // Split at `=` too, because some servers still write `AUTH=LOGIN`, as a draft of RFC
+            // 2554 did.
             let mut words = line.split([' ', '=']).map(str::to_ascii_uppercase);
             if words.next().is_some_and(|word| word == keyword) {
                 parameters.get_or_insert_default().extend(words);

@@ -1,4 +1,4 @@
-//! A connection to an SMTP server, which sends commands, reads replies and formats errors.
+//! An SMTP session: sending commands, reading replies and formatting errors.
 
 use std::io;
 use std::net::IpAddr;
@@ -61,8 +61,8 @@ impl Session {
     /// Sends one line and returns the reply. `step` names the command in errors.
     pub(super) fn command(&mut self, step: &str, line: &str) -> Result<Reply, DeliveryError> {
         let sent = self.connection.send(format!("{line}\r\n").as_bytes());
-        // A server may reject a large message and close before reading all of it, so a refusal
-        // takes precedence over a send error.
+        // Prefer the server's error reply to a send error, because a server may reject a large
+        // message and close the connection before reading all of it.
         match (self.read_reply(step), sent) {
             (Ok(reply), _) if reply.code >= 400 => Ok(reply),
             (_, Err(error)) => Err(self.broken(step, &error)),

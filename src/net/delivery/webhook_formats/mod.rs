@@ -15,14 +15,14 @@ use crate::net::http::request::query_pairs;
 /// Maximum message size for ntfy, which accepts 4,096 bytes of text and twice as much JSON.
 const NTFY_BYTES_MAX: usize = 3_500;
 const NTFY_TITLE_BYTES_MAX: usize = 250;
-/// Maximum length of a PagerDuty summary ("Send an Alert Event").
+/// Maximum length of a PagerDuty summary (see "Send an Alert Event" in its documentation).
 const SUMMARY_LEN_MAX: usize = 1_024;
 /// Maximum length of the manager's name in a PagerDuty deduplication key. The key is limited to 255
-/// characters, and up to 140 are needed for the kind and name of whatever the alert is about.
+/// characters, of which up to 140 are needed to identify the affected target or agent.
 const KEY_MANAGER_LEN_MAX: usize = 100;
 /// How far in the future a firing alert's `endsAt` is set. Reminders renew the alert long before
-/// then. Without an `endsAt`, Alertmanager would resolve the alert after a short timeout ("Alerts
-/// API").
+/// then. Without an `endsAt`, Alertmanager would resolve the alert after a short timeout (see its
+/// "Alerts API").
 const FIRING_FOR: Duration = Duration::from_secs(3_600);
 /// How long Alertmanager keeps an agent's "manager disconnected" alert firing. Agents send no
 /// reminders to renew it.
@@ -51,8 +51,8 @@ struct ChatFormat {
     suffix: &'static str,
 }
 
-/// Slack's message format. Slack may split a text that exceeds this limit into several messages
-/// (see "Truncating really long messages" in its documentation).
+/// Slack's message format. Slack may split a text longer than `len_max` into several messages (see
+/// "Truncating really long messages" in its documentation).
 const SLACK: ChatFormat = ChatFormat {
     len_max: 4_000,
     escape: escape_slack,
@@ -61,7 +61,8 @@ const SLACK: ChatFormat = ChatFormat {
     suffix: r#","mrkdwn":false}"#,
 };
 
-/// Discord's "Execute Webhook", with mentions and link previews (flag 4) disabled.
+/// The message format of Discord's "Execute Webhook" endpoint, with mentions and link previews
+/// (flag 4) disabled.
 const DISCORD: ChatFormat = ChatFormat {
     len_max: 2_000,
     escape: escape_markdown,
@@ -70,7 +71,8 @@ const DISCORD: ChatFormat = ChatFormat {
     suffix: r#","allowed_mentions":{"parse":[]},"flags":4}"#,
 };
 
-/// Telegram's `sendMessage`, which treats the text as plain if there is no `parse_mode`.
+/// The message format of Telegram's `sendMessage` method. It omits `parse_mode`, so that Telegram
+/// treats the message as plain text.
 const TELEGRAM: ChatFormat = ChatFormat {
     len_max: 4_096,
     escape: String::from,
@@ -79,8 +81,9 @@ const TELEGRAM: ChatFormat = ChatFormat {
     suffix: r#","link_preview_options":{"is_disabled":true}}"#,
 };
 
-/// A Teams Adaptive Card, which is limited to 28 KB. Its `RichTextBlock` supports neither Markdown
-/// ("Text features") nor line breaks.
+/// The message format of Microsoft Teams: an Adaptive Card, which is limited to 28 KB. Its
+/// `RichTextBlock` supports neither line breaks nor Markdown (see "Text features" in the Adaptive
+/// Cards documentation).
 const TEAMS: ChatFormat = ChatFormat {
     len_max: 4_000,
     escape: String::from,
@@ -114,8 +117,8 @@ pub fn build_requests(
             vec![ntfy(message, &topic)]
         }
         PayloadFormat::Discord => {
-            // Unversioned URLs use an old API that reports retry delays in milliseconds ("API
-            // Versioning").
+            // Request API version 10, because unversioned URLs report retry delays in milliseconds
+            // (see "API Versioning" in Discord's documentation).
             url.target = url.target.replace("/api/webhooks/", "/api/v10/webhooks/").into();
             vec![chat(message, DISCORD)]
         }
@@ -144,9 +147,9 @@ pub fn build_requests(
     bodies.into_iter().map(|body| WebhookRequest { url: url.clone(), content_type, body }).collect()
 }
 
-/// Returns whether `template` is a JSON object for Pushover. Its "Message API" expects the tokens
-/// in the body, but users put them in the URL, because a template can't refer to environment
-/// variables.
+/// Returns whether `template` is a JSON request for Pushover, in which case the URL's query must be
+/// moved into the body. Pushover's "Message API" expects its tokens there, but users put them in
+/// the URL because templates can't refer to environment variables.
 fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
     let is_object = template.starts_with('{') && is_json(template);
     url.target.starts_with("/1/messages.json?") && is_object && template.contains("\"message\"")
@@ -196,8 +199,9 @@ fn escape_and_truncate(text: &str, len_max: usize, escape: fn(char) -> String) -
     out
 }
 
-/// Neutralizes Slack's control characters ("Formatting text for app surfaces"). HTML entities are
-/// avoided because Rocket.Chat, which accepts the same format, would display them literally.
+/// Neutralizes the characters that Slack treats as markup (see "Formatting text for app surfaces"
+/// in its documentation). HTML entities are avoided because Rocket.Chat, which accepts the same
+/// format, would display them literally.
 fn escape_slack(char: char) -> String {
     match char {
         '&' => "&\u{200b}".to_string(),
@@ -220,7 +224,7 @@ fn take_query_as_fields(url: &mut HttpUrl) -> String {
 
     let mut fields = String::new();
     for (name, value) in query_pairs(query).unwrap_or_default() {
-        // With a `parse_mode`, Telegram would reject text that is not valid markup.
+        // Drop `parse_mode`, because it would make Telegram reject text that is not valid markup.
         if name == "parse_mode" {
             continue;
         }
@@ -244,14 +248,14 @@ fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
     message.events.iter().filter(|event| !event.is_past())
 }
 
-/// Builds a PagerDuty event ("Send an Alert Event"). All events about the same target or agent
-/// share a deduplication key, so a recovery resolves the incident and a retry does not open a
-/// second one.
+/// Builds the body of a PagerDuty "Send an Alert Event" request. All events about the same target
+/// or agent share a deduplication key, so a recovery resolves the incident and a retry does not
+/// open a second one.
 fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
     let manager = text::truncate(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
     let name = event.subject.name().as_str();
     let key = if message.test {
-        // A unique key makes every test open a new incident.
+        // Use a unique key, so that every test notification opens a new incident.
         format!("{manager}/test/{}", message.id)
     } else {
         format!("{manager}/{}/{name}", event.subject.key())
@@ -277,7 +281,7 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
     })
 }
 
-/// Builds a list of Alertmanager alerts ("Alerts API").
+/// Builds a JSON list of alerts for Alertmanager's "Alerts API".
 fn alertmanager(message: &Notification) -> String {
     let alerts: Vec<String> =
         incidents(message).map(|event| alertmanager_alert(message, event)).collect();

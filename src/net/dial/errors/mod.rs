@@ -53,7 +53,8 @@ impl Platform {
     };
 }
 
-/// Marks a row of [`ERRORS`] that does not apply to a platform. No error has this number.
+/// A placeholder in [`ERRORS`] for an error that does not apply to a platform. No error has this
+/// number.
 const NA: i32 = 0;
 
 /// The class of each known error, with its number on Linux, Linux on MIPS, BSD and Windows.
@@ -87,8 +88,8 @@ impl ErrorClass {
         if let Some(code) = error.raw_os_error() {
             return ErrorClass::of_code(Platform::CURRENT, code);
         }
-        // The error was created by the standard library or by this crate, not by the operating
-        // system.
+        // Errors from the standard library or from this crate have no OS error code, so classify
+        // them by kind.
         match error.kind() {
             io::ErrorKind::TimedOut => Timeout,
             io::ErrorKind::ConnectionRefused => Refused,

@@ -13,10 +13,10 @@ use crate::model::Mono;
 use crate::sys::clock;
 use crate::sys::threads::{Pool, lock};
 
-/// The delay between two attempts (the RFC's "Connection Attempt Delay"). It is shortened if
-/// necessary, so that the last address still gets half of the available time.
+/// The delay between starting two connection attempts ("Connection Attempt Delay" in RFC 8305). It
+/// is shortened if necessary, so that the last address still gets half of the available time.
 pub const HEAD_START: Duration = Duration::from_millis(250);
-/// How long an address must delay the connection before it is reported as slow.
+/// An unresponsive address is reported as slow if it delays the connection by at least this long.
 const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
 /// The maximum number of concurrent connection attempts in the whole process. It equals the maximum
 /// number of concurrent probes.
@@ -170,7 +170,8 @@ fn choose_outcome(
             attempts.push(Attempt { addr: *addr, took: elapsed, result });
         }
     }
-    // If several attempts are equally good, choose the one at the preferred address.
+    // Sort the attempts in the order in which their addresses were tried, so that ties go to the
+    // earlier address.
     attempts.sort_by_key(|attempt| tried.iter().position(|addr| *addr == attempt.addr));
     let slowest = attempts.iter().rev().max_by_key(|attempt| attempt.took);
     let slowest_addr = slowest.map(|attempt| attempt.addr);

@@ -119,8 +119,8 @@ impl Post<'_> {
         self.send_on(connection, &self.url.target, &format!("post to {}", self.url.origin()))
     }
 
-    /// Sends the request for `target` on `connection`, or returns the error if connecting failed.
-    /// Error messages start with `operation`.
+    /// Sends the HTTP request on `connection`, with `target` in the request line. Fails if
+    /// `connection` is an error. Error messages start with `operation`.
     pub(super) fn send_on(
         self,
         connection: Result<Connection, String>,

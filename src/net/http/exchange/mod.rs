@@ -37,7 +37,8 @@ impl ClientRequest<'_> {
         let body = self.body.unwrap_or_default();
         let mut head = String::with_capacity(256 + body.len());
         head.extend([self.method, " ", self.target, " HTTP/1.1\r\n"]);
-        // The zone of a link-local address has no meaning for the server (RFC 6874, section 4).
+        // Remove the zone (`%eth0`) from a link-local address, because it has no meaning for the
+        // server (RFC 6874, section 4).
         let host = match self.host.split_once('%').zip(self.host.split_once(']')) {
             Some(((address, _), (_, port))) => &format!("{address}]{port}"),
             None => self.host,
@@ -85,8 +86,8 @@ pub(crate) fn send<'c>(
 ) -> Result<Response<ConnectionReader<'c>>, ExchangeError> {
     let sent = connection.send(&request.to_bytes());
     let reader = ConnectionReader { connection, buffer: Vec::new(), consumed: 0 };
-    // A server may reject a request and close before reading all of it. A response, or a TLS alert
-    // that explains the rejection, therefore takes precedence over a send error.
+    // Prefer a response or an explanatory TLS alert to a send error, because a server may reject a
+    // request and close the connection before reading all of it.
     match (Response::read(reader, request.method), sent) {
         (Err(ExchangeError::Receive(error)), Err(send_error)) if !is_unsupported(&error) => {
             Err(ExchangeError::Send(send_error))
@@ -141,7 +142,8 @@ impl Response<ConnectionReader<'_>> {
     pub(crate) fn peek_length(&self) -> Option<u64> {
         let mut arrived = &self.source.buffer[self.source.consumed..];
         let mut headers = Headers::default();
-        // Ignore errors, because `Content-Length` may be among the headers that have arrived.
+        // Ignore errors from incomplete headers, because `Content-Length` may be among those that
+        // have arrived.
         let _ = headers.read_from(&mut arrived, self.budget);
         match headers.framing() {
             Ok(Framing::Length(length)) if self.has_body => Some(length),
@@ -156,8 +158,8 @@ impl Response<ConnectionReader<'_>> {
 }
 
 fn read_status(source: &mut dyn BufRead, budget: &mut usize) -> Result<u16, ExchangeError> {
-    // A server that speaks another protocol may never send a line feed, so reject it by its first
-    // bytes.
+    // Check the first bytes without waiting for a complete line, because a server that speaks
+    // another protocol may never send a line feed.
     let start = source.fill_buf().map_err(|error| ExchangeError::Receive(error.into()))?;
     if !start.starts_with(VERSION_PREFIX) && !VERSION_PREFIX.starts_with(start) {
         let line = start.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();

@@ -17,9 +17,9 @@ pub(crate) enum MessageError {
     Io(io::Error),
     /// The peer closed the connection before the end of the message.
     Truncated,
-    /// A line or the headers exceed their limit.
+    /// A line or the header section exceeds its size limit.
     TooLong,
-    /// The length of the body is invalid. The text names the invalid part.
+    /// The body's framing is invalid. The string names the invalid element.
     Malformed(&'static str),
 }
 
@@ -79,7 +79,8 @@ impl Headers {
             }
             match self.lines.get(start) {
                 None => return Ok(()),
-                // Leading whitespace continues the previous header (section 5.2).
+                // Join a line that starts with whitespace to the previous header (RFC 9112, section
+                // 5.2).
                 Some(b' ' | b'\t') if start > 0 => self.lines[start - 1] = b' ',
                 Some(_) => {}
             }
@@ -112,7 +113,7 @@ impl Headers {
         items.map(<[u8]>::trim_ascii).filter(|item| !item.is_empty())
     }
 
-    /// Returns how the end of the body is marked (section 6.3).
+    /// Returns how the end of the body is marked (RFC 9112, section 6.3).
     pub(crate) fn framing(&self) -> Result<Framing, MessageError> {
         if let Some(coding) = self.list("transfer-encoding").last() {
             if coding.eq_ignore_ascii_case(b"chunked") {

@@ -70,7 +70,8 @@ impl Proxy {
         let hint = match status {
             200..=299 => return Ok(connection),
             403 => "; ask its administrator to allow this host and port",
-            // Tinyproxy answers a wrong password with 401.
+            // Give the login hint for 401 too, because Tinyproxy uses that status for a wrong
+            // password.
             401 | 407 => PROXY_LOGIN_HINT,
             _ => "",
         };

@@ -63,7 +63,7 @@ pub(super) struct RequestHead {
 pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<Reply>> {
     let mut budget = HEAD_BYTES_MAX;
     let mut line = Vec::new();
-    // Empty lines before the request line are ignored (section 2.2).
+    // Empty lines before the request line are ignored (RFC 9112, section 2.2).
     while line.is_empty() {
         read_line(source, &mut line, &mut budget).map_err(refuse_head)?;
     }
@@ -152,7 +152,7 @@ fn parse_head(request_line: &[u8], received: &Headers) -> Result<Request, Reply>
     let (target, query) = target.split_once('?').unwrap_or((target, ""));
     let path = match split_absolute_url(target) {
         Some((authority, path)) => {
-            // The URL's host takes precedence over a `Host` header (section 3.2.2).
+            // The URL's host takes precedence over a `Host` header (RFC 9112, section 3.2.2).
             headers.push(("host".to_string(), escape(authority).into_owned()));
             path
         }
@@ -202,8 +202,8 @@ impl Request {
         find_value(&self.headers, name)
     }
 
-    /// Returns whether the request's body should be discarded. This applies to heartbeats, with
-    /// which jobs often post their whole log.
+    /// Returns whether the request's body should be discarded. This is the case for heartbeat
+    /// check-ins, because jobs often post their whole log as the body.
     fn ignores_body(&self) -> bool {
         self.path.starts_with(heartbeat::PATH_PREFIX)
     }
@@ -252,7 +252,7 @@ pub fn method_not_allowed() -> Reply {
 
 /// Decodes a query string into names and values. Returns `None` if its encoding is invalid.
 pub fn query_pairs(query: &str) -> Option<Vec<(String, String)>> {
-    // In a query, a plus sign encodes a space.
+    // Decode `+` as a space, as is the convention in query strings.
     let query = query.replace('+', " ");
     let parts = query.split('&').filter(|part| !part.is_empty());
     let pairs = parts.map(|part| part.split_once('=').unwrap_or((part, "")));

@@ -79,13 +79,13 @@ where
     let addr = access.listen;
     let access = Arc::clone(access);
     let state = ServerState::default();
-    // Browsers abandon connections all the time, so evictions aren't worth logging.
+    // Don't log evictions, because browsers abandon connections all the time.
     let limiter = ConnectionLimiter::new(CONNECTIONS_MAX + slow, RESERVED_MAX, |_| {});
     let threads_max = CONNECTIONS_MAX + slow + RESERVED_MAX + WAITING_MAX;
     listen::start(addr, "http", threads_max, move |stream, peer| {
         let stream = Arc::new(stream);
         if let Some(pass) = limiter.admit(&stream, peer) {
-            // A client that disconnects early is not an error.
+            // Ignore errors, because it is normal for clients to disconnect early.
             let _ = handle_connection(stream, &pass, &access, &state, &handler);
         }
     })
@@ -137,8 +137,8 @@ fn handle_connection(
     if let (Some(event_source), Method::Get) = (event_source, method) {
         state.streams.fetch_add(1, Ordering::Relaxed);
         pass.set_idle(None);
-        // Decrement the count before `events` closes the connection, so that the client can
-        // reconnect immediately.
+        // Decrement the number of open streams before `events` closes the connection, so that the
+        // client can reconnect immediately.
         let mut events = EventStream(stream);
         let result = event_source(&mut events);
         state.streams.fetch_sub(1, Ordering::Relaxed);

@@ -40,12 +40,12 @@ pub struct Channel {
     pub peer: Hello,
     /// The capabilities listed in the peer's hello, if any.
     pub capabilities: Option<Capabilities>,
-    /// The address that the peer sees at its own end of the connection, if it reports one.
+    /// The peer's own IP address as reported in its hello message, if any.
     pub(crate) reported_addr: Option<IpAddr>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
-    /// When this side sent the handshake message that prompted the peer's hello.
+    /// When this side sent the handshake message to which the peer replied with its hello message.
     pub hello_requested_at: Mono,
     /// When the peer's hello arrived. The timestamp in that hello was taken between
     /// `hello_requested_at` and this time.
@@ -58,7 +58,8 @@ impl Channel {
     /// Sends the peer a `bye` message with the reason, and closes the connection.
     pub fn refuse(&mut self, text: &str) {
         let bye = Message::Bye { text: text.into() };
-        // The peer may already have disconnected. The caller logs the reason in any case.
+        // Ignore a send error, because the peer may already have disconnected. The caller logs the
+        // reason in any case.
         let _ = self.writer.write(bye.line().as_bytes());
         shut_down(&self.writer.stream);
     }
@@ -99,7 +100,8 @@ impl ChannelReader {
             Err(error) if error.kind() != TimedOut => {
                 Err(Error::new(tidy_os_message(&error.to_string())))
             }
-            // A partial line may have arrived and reset the idle timer.
+            // The read timed out, but keep the connection open because data, possibly a partial
+            // line, arrived within the idle timeout.
             Err(_) if clock::mono() < self.stream().last_received.after(idle_timeout) => Ok(false),
             Err(_) => Err(Error::new(format!("silent for {IDLE_TIMEOUT_S} s"))),
         }
@@ -144,7 +146,7 @@ impl ChannelWriter {
 
 /// Shuts down a connection in both directions, which wakes any thread that is blocked on it.
 pub fn shut_down(stream: &TcpStream) {
-    // This fails only if the connection is already closed.
+    // Ignore the error, which only means that the connection is already closed.
     let _ = stream.shutdown(Shutdown::Both);
 }
 
@@ -260,8 +262,8 @@ pub fn initiate_handshake(
 
 /// Runs the handshake as the responder on an accepted connection.
 ///
-/// `select_key` looks up the key that the peer's opening refers to. `admit` decides whether to
-/// accept the authenticated peer, before the peer learns anything about this side. `admit` is
+/// `select_key` looks up the key that the peer's first message refers to. `admit` decides whether
+/// to accept the authenticated peer, before the peer learns anything about this side. `admit` is
 /// passed the peer's hello, the key and the session secret, and its result is returned with the
 /// channel.
 pub fn accept_handshake<T>(
@@ -273,7 +275,7 @@ pub fn accept_handshake<T>(
     accept_proven(stream, me, select_key, |peer, key, secret| admit(&peer.hello, key, secret))
 }
 
-/// Like [`accept_handshake`], but passes the peer's complete hello to `admit`.
+/// Like [`accept_handshake`], but passes the peer's complete `ProvenHello` to `admit`.
 pub(crate) fn accept_proven<T>(
     stream: impl Into<Arc<TcpStream>>,
     me: &LocalEndpoint<'_>,
@@ -315,7 +317,7 @@ impl Handshake {
         let now = clock::mono();
         stream.deadline = now.after(Duration::from_secs(HANDSHAKE_TIMEOUT_S));
         Handshake {
-            // The peer's first line and its hello each get half of the handshake's size limit.
+            // Allow half of the handshake's size limit per line, because the peer sends two lines.
             lines: LineReader::new(stream, HELLO_BYTES_MAX / 2),
             secrets: None,
             asked: now,

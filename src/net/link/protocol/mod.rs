@@ -40,7 +40,7 @@ const CONFIG_PART_BYTES: usize = 24 * 1024;
 pub const EPOCHS_MAX: usize = 256;
 /// Maximum value of a configuration's revision counter.
 pub const COUNTER_MAX: u64 = SEQ_MAX;
-/// Maximum host uptime in milliseconds: the whole range of valid timestamps.
+/// Maximum host uptime in milliseconds, which equals the largest valid timestamp.
 const UP_MS_MAX: u64 = Wall::LAST.0;
 /// Maximum number of problems reported for a configuration, including the final line that counts
 /// the omitted ones.
@@ -121,8 +121,8 @@ pub struct EpochRange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     pub epoch: Epoch,
-    /// The epoch from which this one was split. Records up to `after` stay in that epoch, and the
-    /// new epoch continues its numbering.
+    /// The epoch (agent run) from which this one was split. Records up to `after` stay in that
+    /// epoch, and the new epoch continues its numbering.
     pub of: Epoch,
     pub after: u64,
 }
@@ -135,7 +135,8 @@ object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 pub struct Cursor {
     pub epoch: Epoch,
     pub seq: u64,
-    /// The sequence number of one of the manager's records, for the agent to compare with its own.
+    /// The sequence number of a record that the manager has received. The agent compares that
+    /// record's checksum with its own to detect a snapshot rollback.
     pub record: Option<u64>,
     /// The checksum of `record`, or `None` if the manager no longer has the record because it was
     /// dropped or summarised.
@@ -153,10 +154,10 @@ impl From<(Epoch, u64)> for Cursor {
 /// The status that an agent includes in each keepalive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Status {
-    /// The ranges of records that the manager may still need, oldest first. The last entry is the
-    /// current epoch.
+    /// The ranges of records that the manager may still need, one per epoch (agent run), oldest
+    /// first. The last entry is the current epoch.
     pub epochs: Vec<EpochRange>,
-    /// Whether the agent has more epochs than fit in one keepalive.
+    /// Whether the agent has more epochs (runs of the agent) than fit in one keepalive.
     pub more: bool,
     /// The entries of `epochs` that branched off from an earlier epoch when the host was restored
     /// from a snapshot.
@@ -178,12 +179,13 @@ pub struct Status {
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<HostUptime>,
-    /// Whether the agent supports `"cert": "trusted"`. This field is only used if one of the peers
-    /// predates [`ProvenHello::capabilities`].
+    /// Whether the agent supports checks that require a trusted certificate (`"cert": "trusted"`).
+    /// This field is only used if one of the peers predates [`ProvenHello::capabilities`].
     pub verifies: bool,
     /// The agent's program version, or `None` for versions before 0.2.0.
     pub version: Option<String>,
-    /// The address of the agent's `--http` server, if any, to which jobs send heartbeats.
+    /// The address of the agent's `--http` server, if any, to which jobs send their heartbeat
+    /// check-ins.
     pub http: Option<SocketAddr>,
 }
 
@@ -288,14 +290,15 @@ pub enum Message {
     Config(Offer),
     /// From an agent: this configuration has been saved and is now active.
     Applied(Revision),
-    /// From an agent: the offered configuration was rejected, and `current` remains active.
+    /// From an agent: the configuration that the manager sent was rejected, and `current` remains
+    /// active.
     Rejected {
         hash: ContentHash,
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// Sent by a manager to tell the agent to stop assuming that the agent's internet connection is
-    /// down.
+    /// From a manager: the agent wrongly assumes that its own internet connection is down. An agent
+    /// at another location sees the same targets fail, so the targets are at fault.
     Overrule,
     /// The reason why the sender is closing the session.
     Bye {

@@ -61,7 +61,7 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
     }))
 }
 
-/// Keys and proofs are encoded in base64.
+/// Encodes 32-byte values, such as public keys, in base64.
 impl Field for [u8; 32] {
     fn read(value: &Value<'_>) -> Result<[u8; 32], String> {
         let bytes = decode_secret(&String::read(value)?);

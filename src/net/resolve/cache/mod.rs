@@ -18,8 +18,9 @@ pub const FRESH_FOR: Duration = Duration::from_secs(20);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How long the addresses from a lookup may be used without waiting for a new lookup.
 const RECENT_FOR: Duration = Duration::from_secs(300);
-/// How long lookups must keep failing before cached addresses count as stale. The first failure is
-/// noticed up to [`FRESH_FOR`] late, so this is about half a minute after the name server failed.
+/// How long lookups must keep failing before cached addresses count as stale. A failure can take up
+/// to [`FRESH_FOR`] to be noticed, so addresses go stale about half a minute after the name server
+/// fails.
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// How long a lookup may be pending before it counts as failing.
 const HANGING_AFTER: Duration = Duration::from_secs(3);
@@ -100,7 +101,8 @@ pub struct CachedName {
     finished_at: Option<Mono>,
     /// When the lookup that is queued or running was requested.
     pending_since: Option<Mono>,
-    /// The request time of the first lookup since a name server last answered.
+    /// The request time of the oldest lookup that no name server has answered. Any answer resets
+    /// it.
     unanswered_since: Option<Mono>,
     /// The addresses that have accepted connections, most recent first.
     preferred: Vec<SocketAddr>,
@@ -143,11 +145,10 @@ impl CachedName {
         self.has_addrs() && (self.is_pending() || self.last_lookup_failed())
     }
 
-    /// Returns whether there are addresses, but lookups have failed or hung for [`STALE_AFTER`].
+    /// Returns whether addresses are cached, but lookups have failed or hung for [`STALE_AFTER`].
     ///
-    /// Elapsed time alone does not make an entry stale. A lookup must still be failing or hanging
-    /// at the end of that period, so one early failure is not enough, however late the next lookup
-    /// is.
+    /// A lookup must still be failing or hanging at the end of that period. A single early failure
+    /// therefore never makes the entry stale, even if the next lookup comes much later.
     pub(super) fn is_stale(&self, now: Mono) -> bool {
         let Some(since) = self.unanswered_since else { return false };
         let stale_at = since.after(STALE_AFTER);
@@ -217,10 +218,12 @@ impl CachedName {
         }
     }
 
-    /// Returns whether a negative answer applies to a caller that began to wait at `since`.
+    /// Returns whether a cached "no such name" answer is valid for a caller that began to wait at
+    /// `since`.
     ///
-    /// A recent answer that was given twice also applies. Otherwise a name server that is slower
-    /// than the probe's timeout could never report that a name no longer exists.
+    /// An answer from before `since` is valid only if it is recent and was given twice. Without
+    /// this exception, a name server that is slower than the probe's timeout could never report
+    /// that a name no longer exists.
     fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
         let Some(finished_at) = self.finished_at else { return false };
         let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;

@@ -36,8 +36,8 @@ const CONFIG_BYTES_MAX: usize = 64 * 1024;
 /// reason why it could not be confirmed.
 pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
     match system_lookup(host) {
-        // Windows has no `resolv.conf`, and has a separate error code for an unresponsive name
-        // server.
+        // Confirm a "no such name" error, except on Windows, which has no `resolv.conf` and uses a
+        // separate error code for an unresponsive name server.
         Err(error) if is_negative_answer(&error) && !cfg!(windows) => {
             if !uses_dns(&read_config("/etc/nsswitch.conf")?) {
                 return Err(error);
@@ -117,7 +117,8 @@ impl ResolverConfig {
         ResolverConfig { servers, search_domains, ndots }
     }
 
-    /// Returns the full names that must all be absent for `host` to count as nonexistent.
+    /// Returns the fully qualified names to query for `host`. The host counts as nonexistent only
+    /// if none of them exists.
     fn candidates(&self, host: &str) -> Vec<String> {
         let mut names = Vec::new();
         if !host.ends_with('.') && host.matches('.').count() < self.ndots {
@@ -134,7 +135,7 @@ impl ResolverConfig {
     /// Fails if no server gives a definite answer.
     fn has_records(&self, host: &str, timeouts: &[Duration]) -> io::Result<bool> {
         for name in self.candidates(host) {
-            // A name that can't be encoded can't exist.
+            // Skip a name that can't be encoded, because it can't exist.
             let Some(query) = Query::new(clock::random() as u16, &name, RecordType::A) else {
                 continue;
             };
@@ -169,7 +170,8 @@ impl ResolverConfig {
 
 fn parse_server(text: &str) -> Option<SocketAddr> {
     if text.contains('%') {
-        // Only the system can translate the interface name in `fe80::1%eth0`.
+        // Let the system parse an address such as `fe80::1%eth0`, because only it can map the
+        // interface name to an index.
         return (text, DNS_PORT).to_socket_addrs().ok()?.next();
     }
     Some(SocketAddr::new(text.parse().ok()?, DNS_PORT))

@@ -62,7 +62,7 @@ impl LookupQueue {
         if self.free_threads == 0 {
             return None;
         }
-        // Only groups with running lookups are skipped, so the search is short.
+        // This linear search is short, because it only skips groups that have running lookups.
         let turn =
             self.turns.iter().position(|group| self.groups[group].running < self.free_threads)?;
         let group = self.turns.remove(turn)?;

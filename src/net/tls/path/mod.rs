@@ -20,8 +20,8 @@ const ISSUER_LEN_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Chain<'a>(Vec<X509<'a>>);
 
-/// The result of path building. `from` and `until` delimit the period in which all of the server's
-/// certificates in the path are valid.
+/// The result of searching for a path from a server's certificate to a trusted CA. `from` and
+/// `until` delimit the period in which all of the server's certificates in the path are valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CertPath {
     pub from: Wall,
@@ -128,7 +128,7 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
     /// Tries every possible issuer of the last certificate in `path`, which starts with the leaf.
     fn extend_path(&mut self, path: &[X509<'s>]) {
         let last = path[path.len() - 1];
-        // The leaf certificate itself may be in the trust store.
+        // Stop searching if the leaf certificate itself is in the trust store.
         if path.len() == 1 && self.authorities.iter().any(|known| known.whole == last.whole) {
             return self.record_path(path, first_violation(path).unwrap_or(Trust::Trusted), ALWAYS);
         }
@@ -148,8 +148,8 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
             }
             match self.verify(issuer, &last) {
                 None => trust = trust.min(Trust::Unsupported),
-                // Unrelated self-signed certificates often share a name such as `localhost`, so
-                // this signature mismatch is not an error.
+                // Ignore this signature mismatch, because unrelated self-signed certificates often
+                // share a name such as `localhost`.
                 Some(false) if is_self_issued => {}
                 Some(false) => trust = trust.min(Trust::OtherKey),
                 Some(true) => {

@@ -12,7 +12,8 @@ use super::names;
 use super::x509::X509;
 use crate::model::Trust;
 
-// Standard extensions (section 4.2.1) have the OID prefix 2.5.29, followed by one of these numbers.
+// Standard extensions (RFC 5280, section 4.2.1) have the OID prefix 2.5.29, followed by one of
+// these numbers.
 const EXTENSION: [u8; 2] = [0x55, 29];
 const KEY_USAGE: u8 = 15;
 const ALTERNATIVE_NAMES: u8 = 17;
@@ -21,12 +22,13 @@ const NAME_CONSTRAINTS: u8 = 30;
 const EXTENDED_KEY_USAGE: u8 = 37;
 const FOR_SERVERS: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
 
-// Masks for the key usage bits. The first is keyCertSign, and the second combines digitalSignature,
-// keyEncipherment and keyAgreement.
+// The `keyCertSign` bit of the key usage extension.
 const SIGNS_CERTIFICATES: u8 = 4;
+/// The `digitalSignature`, `keyEncipherment` and `keyAgreement` bits of the key usage extension.
 const HANDSHAKE_USAGES: u8 = 0x80 | 0x20 | 8;
 
-/// Returns the first violation in `path`, which runs from the leaf to a trusted certificate.
+/// Returns the first certificate rule that `path` violates, if any. The path runs from the leaf to
+/// a trusted certificate.
 pub fn first_violation(path: &[X509<'_>]) -> Option<Trust> {
     let is_pinned = path.len() == 1;
     for (index, certificate) in path.iter().enumerate() {
@@ -128,7 +130,8 @@ fn is_known_extension(id: &[u8]) -> bool {
     }
 }
 
-/// Returns whether a CA's name constraints (section 4.2.1.10) allow every name in `certificate`.
+/// Returns whether a CA's name constraints (RFC 5280, section 4.2.1.10) allow every name in
+/// `certificate`.
 fn permits(authority: &X509<'_>, certificate: &X509<'_>) -> bool {
     let constraints = extension(authority, NAME_CONSTRAINTS)
         .and_then(|constraints| first_with_tag(constraints, SEQUENCE));

@@ -1,4 +1,4 @@
-//! The TLS handshake (section 4) and the session that it establishes.
+//! The TLS handshake (RFC 8446, section 4) and the session that it establishes.
 
 pub(super) mod tls12;
 
@@ -22,9 +22,9 @@ const CERTIFICATE_REQUEST: u8 = 13;
 const CERTIFICATE_VERIFY: u8 = 15;
 const FINISHED: u8 = 20;
 const KEY_UPDATE: u8 = 24;
-/// Maximum plaintext length of a record (section 5.1).
+/// Maximum plaintext length of a record (RFC 8446, section 5.1).
 const TEXT_LEN_MAX: usize = 1 << 14;
-/// The context string in the server's CertificateVerify signature (section 4.4.3).
+/// The context string in the server's CertificateVerify signature (RFC 8446, section 4.4.3).
 const SIGNATURE_CONTEXT: &[u8] = b"TLS 1.3, server CertificateVerify";
 /// The type of the synthetic message that replaces the first ClientHello in the transcript after a
 /// retry.
@@ -136,7 +136,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let may_be_refused = !reply.is_empty();
         self.transcript.extend_from_slice(&reply);
         reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
-        // Some middleboxes expect a ChangeCipherSpec record here (appendix D.4).
+        // Send a dummy ChangeCipherSpec record first, because some middleboxes expect one (RFC
+        // 8446, appendix D.4).
         let mut records = frame_record([CHANGE_CIPHER, 3, 3], &[1]);
         records.extend(writing.seal(HANDSHAKE, &reply));
         self.stream.write_all(&records)?;

@@ -96,7 +96,7 @@ fn share(exchange: &[u8]) -> Option<(usize, &[u8], Bytes<'_>)> {
     (kind == NAMED_CURVE).then_some((group, share, exchange))
 }
 
-/// The master secret (section 8.1).
+/// The master secret (RFC 5246, section 8.1).
 pub struct MasterSecret {
     cipher: Cipher,
     master: Vec<u8>,
@@ -122,7 +122,7 @@ impl MasterSecret {
         MasterSecret { cipher, master }
     }
 
-    /// Derives the client's and the server's traffic keys (section 6.3).
+    /// Derives the client's and the server's traffic keys (RFC 5246, section 6.3).
     pub fn keys(&self, [client, server]: [&[u8]; 2]) -> [TrafficKeys; 2] {
         let key_len = self.cipher.key_len();
         let iv_len = self.cipher.salt_len();
@@ -137,14 +137,14 @@ impl MasterSecret {
         })
     }
 
-    /// Computes the `verify_data` of a Finished message (section 7.4.9).
+    /// Computes the `verify_data` of a Finished message (RFC 5246, section 7.4.9).
     pub fn finished(&self, label: &str, transcript: &[u8]) -> Vec<u8> {
         let hash = self.cipher.hash();
         prf(hash, &self.master, label, &hash.digest(transcript), FINISHED_LEN)
     }
 }
 
-/// The pseudorandom function (section 5).
+/// The pseudorandom function (RFC 5246, section 5).
 fn prf(hash: Hash, secret: &[u8], label: &str, seed: &[u8], len: usize) -> Vec<u8> {
     let seed = [label.as_bytes(), seed].concat();
     let mut out = Vec::new();

@@ -1,8 +1,8 @@
 //! Authenticated encryption of protocol lines.
 //!
-//! Every line after the openings is encrypted with ChaCha20-Poly1305 (RFC 8439) and encoded in
-//! base64. The nonce is a per-direction line counter, so a line that is modified, replayed, dropped
-//! or reordered fails authentication and ends the session.
+//! After each side's first line, every line is encrypted with ChaCha20-Poly1305 (RFC 8439) and
+//! encoded in base64. The nonce is a per-direction line counter, so a line that is modified,
+//! replayed, dropped or reordered fails authentication and ends the session.
 
 use crate::base::crypto::{base64_decode, base64_encode, open, seal};
 

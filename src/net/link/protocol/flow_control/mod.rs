@@ -1,10 +1,10 @@
 //! Flow control for bulk data: a send window that fills the link without delaying urgent messages.
 //!
 //! The operating system buffers megabytes even for a slow connection, and an urgent message would
-//! queue behind all of it. Records, repeated states and configuration parts are therefore held back
-//! while a full window is unacknowledged. When an acknowledgement arrives promptly, the window
-//! grows to four times the data that was in flight. When one arrives late, the window shrinks to
-//! the amount that the link carries in [`PROMPT_ACK`].
+//! queue behind all of it. Bulk data (records, resent target states and configuration fragments) is
+//! therefore delayed while a full window is unacknowledged. When an acknowledgement arrives
+//! promptly, the window grows to four times the data that was in flight. When one arrives late, the
+//! window shrinks to the amount that the link carries in [`PROMPT_ACK`].
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -46,7 +46,7 @@ pub struct SendWindow {
     /// The number of sent bytes that are known to have arrived.
     arrived: u64,
     batches: VecDeque<Batch>,
-    /// The unanswered request, if any, that was sent to test a stalled connection. Holds the time
+    /// The pending window probe, which is a request that tests a stalled connection. Holds the time
     /// of the request and the last batch sent before it.
     probe: Option<(Mono, Batch)>,
 }
@@ -87,8 +87,8 @@ impl SendWindow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last [`SendWindow::mark`]. These bytes follow the
-    /// last record, so no pending acknowledgement will confirm them.
+    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`]. No pending
+    /// acknowledgement covers these bytes, because they follow the last record.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
     }

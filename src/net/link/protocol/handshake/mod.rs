@@ -30,7 +30,7 @@ use crate::model::key::{Identity, Key, id_from_public_key};
 
 /// The only reply that a peer with the wrong key receives.
 ///
-/// The wording is part of the protocol, because a `bye` message has no error code.
+/// The wording must not change: a `bye` message has no error code, so peers match on the text.
 pub const AUTHENTICATION_FAILED: &str = "authentication failed";
 
 /// The reason why a handshake failed.
