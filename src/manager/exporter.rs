@@ -51,8 +51,8 @@ const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], ev
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// For each run of each agent, the position of the last exported record. `None` before the
-    /// first poll.
+    /// The position of the last exported record in each epoch (agent process lifetime). `None`
+    /// before the first poll.
     places: Option<Positions>,
     /// The number of results that the receiver has accepted.
     pub delivered: u64,
@@ -266,8 +266,7 @@ impl Export {
     fn collect(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool> {
         let Outbox { tail, names, clocks, matchers, text, results, missed, .. } = outbox;
         let fleet = manager.fleet();
-        // If the export is limited to certain groups, it must not reveal agents outside those
-        // groups.
+        // If the export is limited to certain groups, hide the agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
         let part =
             if has_only_groups { fleet.select(&self.rule.targets) } else { Selection::default() };

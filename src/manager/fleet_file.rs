@@ -56,8 +56,10 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     Ok(is_saved.then(Vec::new))
 });
 
-/// Fails if `path` is a world-readable file in the installed service's configuration directory. The
-/// service runs as another user, so it could no longer read the file if the file were made private.
+/// Fails if `path` is a world-readable file in the installed service's configuration directory.
+///
+/// Storing a secret would make the file private, and the service, which runs as another user, could
+/// then no longer read it.
 fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
     if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR)
         && files::is_world_readable(path)
@@ -76,7 +78,8 @@ const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
 /// The file in the data directory that holds the catalogue (the history of changes to the fleet).
 const CATALOGUE_FILE: &str = "fleet.catalogue";
-/// Maximum size of the catalogue file, which is enough for about four million changes to the fleet.
+/// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
+/// about four million changes.
 const CATALOGUE_BYTES_MAX: usize = 512 << 20;
 /// The file in which earlier releases stored the fleet's edits. It is read once and never modified.
 const EDITS_FILE: &str = "fleet.edits";
@@ -121,7 +124,7 @@ pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet
 fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
     let mut lines = Vec::new();
     for problem in problems {
-        // A problem with a position starts with `line:column:`, which directly follows the path.
+        // Omit the space before a position, so that the result reads `path:line:column:`.
         let space = if problem.line == 0 { " " } else { "" };
         lines.push(format!("{}:{space}{problem}", path.display()));
     }
@@ -173,7 +176,7 @@ pub fn change<T>(
     }
 }
 
-/// Reads a fleet file together with the catalogue in `data`. See [`attach_catalogue`].
+/// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
 pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
     let bytes = pins::apply_saved(data, read_bytes(path)?).bytes;
     let mut fleet = parse_and_check(&bytes, path, KeyRule::Waived)?;
@@ -192,8 +195,8 @@ pub enum CatalogueSource {
     Created,
 }
 
-/// Attaches the catalogue from the data directory to `fleet`, without writing anything. The
-/// catalogue doesn't include edits that no manager has loaded yet.
+/// Loads the catalogue (the history of changes to the fleet) from the data directory into `fleet`,
+/// without writing anything. It doesn't include edits that no manager has loaded yet.
 ///
 /// # Errors
 ///
@@ -236,12 +239,12 @@ fn has_been_used(data: &Path) -> bool {
     has_records || traces.iter().any(|path| files::exists(path))
 }
 
-/// Replaces the catalogue's file atomically.
+/// Atomically saves the catalogue, which is the history of changes to the fleet.
 pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
     files::replace(&data.join(CATALOGUE_FILE), catalogue.to_text().as_bytes())
 }
 
-/// Copies the catalogue's file before its damaged lines are dropped, and returns the copy's path.
+/// Backs up the catalogue file before its damaged lines are dropped. Returns the backup's path.
 pub(crate) fn back_up_catalogue(data: &Path) -> Result<PathBuf> {
     let backup = data.join(format!("{CATALOGUE_FILE}.bad"));
     files::replace(

@@ -38,7 +38,8 @@ pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
         let address = target.full_address().to_string();
         let Some(pin) = pins.iter().find(|pin| pin.address == address) else { continue };
-        // An agent must keep probing its anchors, the targets that show whether its uplink works.
+        // Also allow any agent that uses this target as an anchor (to test its own network
+        // connection).
         let agents = fleet.agents.iter().filter(|agent| {
             pin.agents.contains(&agent.name) || agent.anchors.contains(&target.name)
         });

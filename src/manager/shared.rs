@@ -1,5 +1,6 @@
 //! The state that all of a manager's threads share: its identity, data directory and clock, the
-//! active fleet, the board and the event log. [`crate::manager::runtime`] starts the threads.
+//! active fleet, the `Board` of target states and the event log. [`crate::manager::runtime`] starts
+//! the threads.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
@@ -41,8 +42,8 @@ pub use crate::compat::in_manager_shared::*;
 pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
 /// A recurring failure is logged again only after it has not occurred for this long.
 const FAILING_FOR: Duration = Duration::from_secs(300);
-/// Storage counts as working again after this long without an error. Failed writes are retried far
-/// more often.
+/// How long storage must go without an error before it is considered healthy again. This is much
+/// longer than the retry interval for failed writes.
 const STORES_AFTER: Duration = Duration::from_secs(30);
 /// Maximum number of distinct failures, including refused agent connections, that are remembered so
 /// that they aren't logged repeatedly.
@@ -99,7 +100,7 @@ pub struct Shared {
     pub syncers: Arc<Pool>,
     /// Serializes deletions from the histories.
     pub retaining: Mutex<()>,
-    /// The history limit in bytes, capped according to the size of the disk.
+    /// Maximum total size of all histories in bytes, reduced if the disk is small.
     pub history_limit: u64,
     /// The address on which agents are accepted, once the listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
@@ -174,8 +175,8 @@ impl Shared {
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
             None => {
-                // The embedded agent rarely needs to fsync, because the manager writes the same
-                // records to its history sooner.
+                // Let the embedded agent fsync less often than the manager, which writes the same
+                // records to its own history.
                 let sync_plain_every = self.options.flush * 4;
                 let dir = self.data().join(name.as_str());
                 let serves_http = self.http_address().is_some();
@@ -200,8 +201,8 @@ impl Shared {
         *self.http_address.lock().expect("the HTTP address")
     }
 
-    /// Sets the address of `--http`. The first call must precede the loading of a fleet, because
-    /// the embedded agent needs to know whether heartbeats can arrive.
+    /// Sets the address of `--http`. Call this before loading a fleet, because the embedded agent
+    /// needs to know whether it can receive heartbeat check-ins.
     pub(crate) fn set_http_address(&self, address: Option<SocketAddr>) {
         *self.http_address.lock().expect("the HTTP address") = address;
     }
@@ -377,8 +378,8 @@ impl Shared {
         Ok(notices)
     }
 
-    /// Saves the events that have been announced, if any are new. They are on disk when this
-    /// returns, unless the write failed, in which case the error is logged.
+    /// Saves the event log and the last reported states to disk, if they have changed. Blocks until
+    /// the write has finished, and logs any error.
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();

@@ -1,16 +1,18 @@
 //! Decides which notifications a receiver gets about targets that can't be checked.
 //!
 //! Each receiver keeps a list of open [`Incident`]s, each with an agent, a cause, and the targets
-//! that were reported. [`review`] compares that list with the board's blind spots:
+//! that were reported. [`review`] compares that list with the current `BlindSpot`s, each of which
+//! is one target that one agent can't check:
 //!
-//! - A blind spot opens an incident once it is due and has lasted for `group_wait`. All targets
-//!   with the same agent and cause share that incident.
-//! - A target that is noticed later, because it is probed less often, joins the incident without a
-//!   message. A target that still worked after the message was sent opens a new incident.
+//! - A blind spot opens an incident once its grace period is over and it has lasted for
+//!   `group_wait`. All targets with the same agent and cause share that incident.
+//! - If a blind spot is detected late because its target is probed less often, it joins the
+//!   incident without a message. If the target was still being checked after the message was sent,
+//!   it opens a new incident instead.
 //! - A blind spot opens no incident if another message to this receiver already explains it.
-//! - An incident ends when all its unmuted targets have a state again.
+//! - An incident ends when the state of all its unmuted targets is known again.
 //!
-//! This module is pure.
+//! This module performs no I/O.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
@@ -46,15 +48,15 @@ object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 
 /// The monitoring state as one alert receiver sees it.
 pub(super) struct Observer<'a> {
-    /// The targets that agents can't check. Only includes those that concern the receiver and that
-    /// no other message explains.
+    /// The targets that agents can't check, limited to those that the receiver is subscribed to and
+    /// that no other alert already explains.
     pub spots: &'a [BlindSpot<'a>],
     pub sight: &'a dyn Fn(&Name) -> Visibility,
     pub group_wait: Duration,
     pub now: Wall,
 }
 
-/// The state that one agent's incidents would have if a message were sent now.
+/// One agent's incidents, split into new, ongoing and ended ones.
 #[derive(Debug, Default)]
 pub(super) struct AgentReview {
     opened: Vec<Incident>,
@@ -66,10 +68,9 @@ pub(super) struct AgentReview {
 #[derive(Debug, Default)]
 pub(super) struct Review {
     pub agents: BTreeMap<Name, AgentReview>,
-    /// Whether the receiver's incidents have changed in a way that needs no message.
+    /// Whether the stored incidents were modified and must be saved, even if no message is sent.
     pub has_edited: bool,
-    /// The earliest time at which another incident is due to be opened for a target that can't be
-    /// checked.
+    /// When the next alert about a target that can't be checked becomes due.
     pub next_at: Option<Wall>,
 }
 
@@ -112,7 +113,8 @@ pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> 
     review
 }
 
-/// Removes the targets that the receiver no longer covers. Returns whether there were any.
+/// Removes from `incidents` the targets that were deleted or that the receiver is no longer
+/// subscribed to. Returns whether any were removed.
 fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> bool {
     let mut has_dropped = false;
     for incident in incidents.iter_mut() {
@@ -124,8 +126,8 @@ fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) 
     has_dropped
 }
 
-/// Returns the entries for targets that an agent can't check and that no incident includes yet.
-/// Each combination of agent, cause and target appears once.
+/// Returns the `BlindSpot`s (targets that an agent can't check) that are not part of any incident
+/// yet. Each combination of agent, cause and target appears once.
 fn unreported<'s, 'a>(
     incidents: &[Incident],
     spots: &'s [BlindSpot<'a>],
@@ -155,8 +157,8 @@ impl Incident {
         }
     }
 
-    /// Returns whether this incident's message also explains why the target in `spot` can't be
-    /// checked, even though the message didn't list that target.
+    /// Returns whether `spot` belongs to this incident: it has the same agent and cause, and its
+    /// target hasn't been checked successfully since the incident was reported.
     fn covers(&self, spot: &BlindSpot<'_>) -> bool {
         self.agent == *spot.agent
             && self.cause == spot.cause
@@ -164,8 +166,8 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns the time by which all of the incident's unmuted targets could be checked again, or
-    /// `None` if the incident is still open.
+    /// Returns when the last of the incident's unmuted targets became checkable again, or `None` if
+    /// the incident is still open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {

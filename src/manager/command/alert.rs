@@ -42,8 +42,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         [verb, name] if verb == "test" => name,
         _ => return Err(EarlyExit::Usage("expected test NAME".into())),
     };
-    // On platforms other than Unix, a request to the running manager can't wait for a slow
-    // response.
+    // Use the running manager only on Unix, because on other platforms the request can't wait for a
+    // slow receiver.
     if cfg!(unix) && !args.flag("--config") {
         if let Some(response) =
             control_client::send_request(&data_dir(args)?, &["alert", "test", name])?

@@ -65,14 +65,14 @@ pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit>
     let data = existing_data_dir(args)?;
     let now = clock::wall();
     let loaded = fleet_path(args).ok().and_then(|path| {
-        // If the fleet file is invalid, its last valid version still provides the time zone.
+        // If the fleet file is invalid, fall back to its last valid version, to get the time zone.
         let active = invitations::load_active_fleet(&data, &path).ok();
         active.or_else(|| fleet_file::load_copy(&data, &path, KeyRule::Waived, now))
     });
     let mut fleet = loaded.unwrap_or_default();
     if fleet.catalogue.is_empty() {
-        // Data that was removed with `remove --with-data` must stay hidden even without a fleet
-        // file.
+        // Load the history of fleet changes even without a fleet file, so that data removed with
+        // `remove --with-data` stays hidden.
         fleet_file::attach_catalogue(&mut fleet, &data, now)?;
     }
     let part = silences::select_past(args.positionals(), &fleet)?;
@@ -128,7 +128,8 @@ fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
     if let Some(owner) = Owner::controlling(path) {
         return owner.uid == supplier.uid;
     }
-    // Kernel pseudo-files report a size of zero, and reading some of them has side effects.
+    // Reject empty files. This excludes kernel pseudo-files, which report a size of zero and can
+    // have side effects when read.
     if !path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
         return false;
     }
@@ -160,13 +161,13 @@ pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
 
 /// Returns the fleet file that a manager would load at startup.
 ///
-/// Without `--config`, this is the first that exists of: `fleet.json` in the current directory, the
-/// file used last, and, for root, the service's file (the service may never have started).
+/// Without `--config`, it tries `fleet.json` in the current directory, then the file that was used
+/// last. For root, it finally tries the service's file, as the service may never have started.
 pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     if let Some(path) = args.get("--config") {
         return Ok(PathBuf::from(path));
     }
-    // A fleet file can specify programs to run, so another user's file is never loaded implicitly.
+    // Never load another user's file implicitly, because a fleet file can specify programs to run.
     if files::exists(FLEET_FILE.as_ref()) && !files::is_trusted(FLEET_FILE.as_ref()) {
         let message =
             "fleet.json here belongs to another user: if you trust it, name it with --config";
@@ -182,8 +183,8 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         return Ok(path);
     }
 
-    // If the user probably meant the installed service, fail with the more helpful hint to use
-    // `sudo`.
+    // Check the data directory first. If the user probably meant the installed service, this fails
+    // with a more helpful hint to use `sudo`.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \

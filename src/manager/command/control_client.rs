@@ -22,10 +22,10 @@ pub const LOAD: &str = "load";
 pub const FRAME: &str = "frame";
 /// Request for the fleet file's path and the numbers of agents and targets by state.
 pub const SUMMARY: &str = "summary";
-/// Request to check whether an agent is listening at an address and is not used by any manager. The
-/// response is the menu command that adds the agent, or empty if there is no such agent.
+/// Request to check whether an agent without a manager is listening at an address. The response is
+/// the menu command that adds this agent, or empty if there is none.
 pub const FREE_AGENT: &str = "free agent";
-/// Request to find out which of the given patterns match either a removed target or a group with
+/// Request for the subset of the given patterns that match a removed target or a group with
 /// recorded history.
 pub(crate) const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
@@ -45,7 +45,7 @@ pub const REVOKE: &str = "revoke";
 /// sequences are allowed only in a frame of the live view, and only those needed for drawing.
 pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     let request = words.iter().map(|word| word.to_string()).collect::<Vec<String>>().json();
-    // Testing a slow receiver or loading a large fleet can exceed the normal timeout.
+    // Use a longer timeout for testing a receiver and for loading a fleet, which can both be slow.
     let is_slow = matches!(words.first(), Some(&("alert" | LOAD)));
     let operation = if is_slow {
         control_socket::SLOW_CONTROL_REQUEST
@@ -69,7 +69,7 @@ pub fn send_request_or_fail(data: &Path, words: &[&str]) -> Result<String> {
     send_request(data, words)?.ok_or_else(|| not_running(data))
 }
 
-/// Returns the error that no manager is running, with a hint on how to start or reach one.
+/// Returns a "no manager is running" error, with a hint on how to start or reach one.
 pub fn not_running(data: &Path) -> Error {
     let controls_service = files::is_writable(SERVICE_FLEET_FILE.as_ref());
     let path = if controls_service { SERVICE_FLEET_FILE } else { FLEET_FILE };

@@ -118,8 +118,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let path = fleet_path(args)?;
     let fleet = fleet_file::read(&path);
-    // Fail early if the built-in agent can't be removed from the fleet, because it has no key to
-    // revoke either.
+    // The built-in agent has no key, so revoking it only removes it from the fleet. Fail early if
+    // that isn't possible.
     if name.as_str() == BUILT_IN {
         if let Ok(fleet) = &fleet {
             fleet.clone().remove_agent(&name).map_err(Error::new)?;
@@ -144,8 +144,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
 
 /// Removes a revoked agent from the fleet, and returns the message for the user.
 ///
-/// If it is the only agent of some targets, it stays as a placeholder for a replacement machine.
-/// Removing it would hand those targets to every other agent.
+/// An agent that is the only one assigned to some target stays in the fleet, as a placeholder for a
+/// replacement machine. Removing it would assign that target to every other agent.
 fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String> {
     let path = path.display();
     let error = match fleet.remove_agent(name) {
@@ -194,9 +194,8 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
     Ok(Invitation { manager, agent, key }.line())
 }
 
-/// Fails if a new agent's name can't also be the name of its key file.
-///
-/// The file systems of macOS and Windows ignore case, and Windows reserves the names of devices.
+/// Fails if a new agent's name isn't usable as the name of its key file, given that macOS and
+/// Windows ignore case in file names, and that Windows reserves device names.
 fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
     let known = || fleet.agents.iter().chain(&fleet.invited).map(|agent| &agent.name);
     if known().any(|other| other == name) {

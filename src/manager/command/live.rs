@@ -28,11 +28,11 @@ const FRAMES_PER_REDRAW: usize = 120;
 pub type AskManager<'a> = dyn Fn(&[&str]) -> Result<String> + 'a;
 
 /// Shows the live view on stdout until the user leaves, the input ends or the output is closed.
-/// Times are in `zone`, or by default in the fleet's.
+/// Times are shown in `zone`, which defaults to the fleet's time zone.
 pub fn run(ask: &AskManager, lines: &Lines, zone: Option<&Zone>) {
     let out = io::stdout();
 
-    // A write error means that the output was closed, which simply ends the view.
+    // Ignore write errors, which only mean that the output was closed.
     let _ =
         if can_draw() { draw_frames(ask, lines, zone, out) } else { print_once(ask, lines, out) };
 }
@@ -54,7 +54,7 @@ fn draw_frames(
 ) -> io::Result<()> {
     let mut terminal = size();
     let mut screen = Screen::enter(&mut out, terminal.rows)?;
-    // See https://no-color.org.
+    // Honour the `NO_COLOR` convention (https://no-color.org).
     let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let colour = if no_colour { "" } else { "colour" };
     // The page number may be any integer, because the manager takes it modulo the number of pages.

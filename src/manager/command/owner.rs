@@ -10,7 +10,7 @@ use crate::net::control_socket;
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files::{FileOperation, Owner};
 
-/// The operations that a child process can perform for root as another user.
+/// The file operations that root delegates to a child process that runs as another user.
 pub const DEEDS: &[FileOperation] = &[
     control_socket::CONTROL_REQUEST,
     control_socket::SLOW_CONTROL_REQUEST,

@@ -53,8 +53,8 @@ const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 
 /// The parameters of a rehearsal, which replays past results against alert rules.
 ///
-/// Alternative fleet files are passed by content, because the owner of the data directory may not
-/// be allowed to read root's files.
+/// Fleet files to compare with are passed as contents rather than paths, because the replay runs as
+/// the data directory's owner, who may not be able to read root's files.
 struct RehearsalRequest {
     since: Wall,
     until: Wall,

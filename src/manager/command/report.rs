@@ -84,7 +84,7 @@ fn requested_format(args: &Args) -> Result<Format, String> {
     Ok(format)
 }
 
-/// Returns a request for the period that `--month`, or `--since` and `--until`, specify.
+/// Returns a report request for the period given by `--month`, or by `--since` and `--until`.
 fn requested_period(args: &Args, zone: &Zone) -> Result<ReportRequest, EarlyExit> {
     let now = clock::wall();
     let Some(month) = args.parsed("--month", |text| ReportRequest::for_month(text, now, zone))?

@@ -82,7 +82,8 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     let options = parse_options(args)?;
     let data = options.data.clone();
     let core = if Owner::controlling(&data).is_some() {
-        // Root must not start a manager in another user's directory, as root would own the files.
+        // When root uses another user's data directory, require a running manager. Starting one
+        // here would create files that belong to root.
         control_client::send_request_or_fail(&data, &[control_client::SUMMARY])?;
         None
     } else if files::is_locked(&data)? {
@@ -126,7 +127,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         confirms: io::stdin().is_terminal(),
         zone: machine_zone(),
     };
-    // A closed stdout ends the menu normally, just like the end of input.
+    // Ignore write errors, so that a closed stdout ends the menu just like the end of input.
     let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
 }
@@ -153,8 +154,8 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
         let generation = core.notifier.generation();
         let events = core.board().events_after(last_logged);
         for event in events {
-            // Only a limited number of events is kept in memory, so some of a burst may already
-            // have been dropped.
+            // Count the events that were dropped from the in-memory buffer before they could be
+            // logged.
             let skipped = event.no.saturating_sub(last_logged + 1);
             if skipped > 0 {
                 log::line(format_args!("{skipped} events were skipped: too many at once"));
@@ -210,8 +211,8 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
     if http_on.is_none() {
         site_archiver::start(core)?;
     }
-    // Accept commands only after binding, because invitations and heartbeat URLs contain these
-    // addresses.
+    // Open the control socket only after the listeners are bound, because invitations and heartbeat
+    // URLs contain their addresses.
     control_server::listen(core);
     if let Some(addr) = listens_on {
         cli::print(&format!("listening on {addr}\n"));

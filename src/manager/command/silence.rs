@@ -93,7 +93,7 @@ pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
 /// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.
 fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
     let today = zone.local(now).date();
-    // For a time in UTC, the date can differ from the local one.
+    // Try the neighbouring dates too, because the date in UTC can differ from the local date.
     for date in [today.previous(), today, today.next(), today.next().next()] {
         let at = zone.parse_timestamp(&format!("{date} {text:0>5}"));
         if let Some(at) = at.filter(|at| *at > now) {
@@ -101,8 +101,8 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
         }
     }
     if *zone == Zone::default() {
-        // Require an explicit UTC time, because a user who has not configured a time zone may still
-        // mean local time.
+        // Require an explicit UTC time, because a user who hasn't configured a time zone might
+        // expect local time.
         return parse_utc(text);
     }
     zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))

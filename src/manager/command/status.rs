@@ -78,20 +78,20 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let full = control_client::send_request_or_fail(&data, &request)?;
 
-    // The shell's prompt takes one more line.
+    // Leave one line free for the shell's prompt.
     let fits = size.is_none_or(|size| full.lines().count() < size.rows);
     let has_form = ["--all", "--short", "--json"].into_iter().any(|name| args.flag(name));
     if fits || has_form || !args.positionals().is_empty() {
         return Ok(full);
     }
     request.insert(1, "--short");
-    // Older managers don't support the short form of the status output.
+    // Fall back to the full output if the manager is too old to support `--short`.
     Ok(control_client::send_request_or_fail(&data, &request).unwrap_or(full))
 }
 
 /// Describes in one line what the manager is monitoring.
 pub fn describe_monitoring(core: &Core) -> String {
-    // This doubles as a health check: a manager that is stuck holding the lock won't answer.
+    // Take the lock as a health check, so that a deadlocked manager fails to answer.
     drop(core.board());
 
     let fleet = core.fleet();

@@ -111,8 +111,8 @@ pub fn render(
     }
     let latency_axis = LatencyAxis::new(lines.iter().flatten().copied().max().unwrap_or_default());
 
-    // If the probe interval is longer than a time bucket, empty buckets between probes are normal
-    // and aren't drawn as gaps.
+    // Use the probe interval to decide what counts as a gap in the line, because empty time buckets
+    // are normal if probes are further apart than one bucket.
     let interval = status.rows.iter().map(|row| row.interval).max().unwrap_or_default();
     let gap_max = (interval.as_millis() as u64 / time_axis.bucket_ms) as usize;
     let mut paths = String::new();
@@ -165,7 +165,7 @@ fn outage_band(outage: &Outage, axis: &TimeAxis) -> Option<String> {
     if right <= axis.x(axis.from) || left >= axis.x(axis.until) {
         return None;
     }
-    // Make the band at least two pixels wide, or one on a phone.
+    // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
     let width = (right - left).max(axis.width as f64 / 600.0);
     Some(format!("<rect x=\"{left:.2}\" width=\"{width:.2}\" height=\"{HEIGHT}\"/>"))
 }
@@ -270,7 +270,7 @@ fn time_step(span_ms: u64) -> (u64, TimeFormat) {
 fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     let span_ms = axis.until.0 - axis.from.0;
     let (step_ms, format) = time_step(span_ms);
-    // A label any further left would be clipped.
+    // Leave a margin on the left, so that the first label isn't clipped.
     let earliest = Wall(axis.from.0 + span_ms / 50);
     let [first, last] =
         [earliest, axis.until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
@@ -279,11 +279,12 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
         let at = zone.to_utc(Wall(step * step_ms));
         if at < earliest {
-            // The clocks were set back, and this is the first occurrence of a repeated time.
+            // Skip this label. The clocks were set back, so its local time occurred twice, and the
+            // first occurrence is too far left.
             continue;
         }
         let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;
-        // Narrow screens hide every second label.
+        // Mark every second label, so that the style sheet can hide it on narrow screens.
         let class = if index % 2 == 1 { " class=\"o\"" } else { "" };
         out += &format!(
             "<text{class} x=\"{x:.1}%\" y=\"204\" text-anchor=\"middle\">{}</text>",

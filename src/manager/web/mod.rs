@@ -71,12 +71,12 @@ struct NameCache {
     by_group: HashMap<Option<Name>, Arc<DisplayNames>>,
 }
 
-/// A snapshot of the data that clients with one access level may see. A group's token gives the
-/// same level of detail as public access, restricted to the group's targets.
+/// A snapshot of the data that is visible at one access level. A group's token shows as much detail
+/// as public access does, but only for that group's targets.
 struct View {
     created: Mono,
     now: Wall,
-    /// The time zone of every time on a page.
+    /// The time zone in which pages show times.
     zone: Zone,
     grant: Grant,
     names: Arc<DisplayNames>,
@@ -206,7 +206,8 @@ impl Web {
         }
         let mut targets = Vec::new();
         for (&position, state) in positions.iter().zip(states) {
-            // A target can briefly have no state while a new fleet is being applied.
+            // Skip targets that have no state yet. This happens briefly while a new fleet is
+            // applied.
             if let Some(overall) = state {
                 targets.push(ListedTarget { position, overall });
             }
@@ -332,7 +333,7 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     if !request.is_read_only() {
         return api::handle_write(web, request).map(Answer::from);
     }
-    // Health checks need no token.
+    // Answer health checks without requiring a token.
     match path {
         "healthz" => return Ok(Reply::text(200, "ok").into()),
         "readyz" => return Ok(api::ready(web).into()),
@@ -359,7 +360,8 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     };
     match reply {
         Ok(reply) => Ok(reply.into()),
-        // The details of an error could reveal private information.
+        // Don't add the error's cause to a public response, because it could reveal private
+        // information.
         Err(error) if view.is_public() => Err(error),
         Err(error) => Err(error.with_cause_in_body()),
     }

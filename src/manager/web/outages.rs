@@ -50,7 +50,7 @@ pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
             let is_visible = if view.is_public() {
                 view.names.public_names.contains_key(name)
             } else {
-                // A removed target has no page that an entry could link to.
+                // Skip removed targets, because they have no page to link to.
                 view.find_by_display_name(name.as_str()).is_some()
             };
             is_visible && selected.is_none_or(|selected| selected == name)
@@ -105,7 +105,7 @@ fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
         Some(_) => format!("was down for {}", format_elapsed(Duration::from_millis(outage.ms))),
     };
 
-    // The summary reads like `seen from attic: connect to …`, and is empty in public views.
+    // Build a summary such as `seen from office: connect to …`. It is empty in public views.
     let mut summary = Vec::new();
     summary.extend(seen_by(agents, agents.len()));
     if let Some(cause) = &outage.cause {

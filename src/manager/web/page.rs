@@ -144,7 +144,7 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
     Ok(with_html(Reply::new(HTML, ""), text))
 }
 
-/// Turns a 401 or 404 response to a browser into an HTML page with helpful links. The page reveals
+/// For browsers, turns a 401 or 404 response into an HTML page with helpful links. The page reveals
 /// nothing about the fleet.
 pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
     let accepts_html = request.header("accept").is_some_and(|types| types.contains("text/html"));
@@ -197,8 +197,8 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
         loop {
-            // End the stream if the target is removed. Without further writes, a disconnected
-            // client would go unnoticed.
+            // End the stream if the target has been removed. Keeping it open with nothing to write
+            // would leave a client's disconnection undetected.
             let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
             events.send("cells", &changed_cells(&sent.cells, &page.cells).json())?;
             sent = page;

@@ -31,7 +31,7 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
-    /// The periods of each target's history that the viewer may see.
+    /// Selects the targets, and the periods of their history, that the viewer may see.
     pub part: Selection,
 
     /// All targets, sorted by name.

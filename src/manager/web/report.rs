@@ -83,7 +83,7 @@ fn build(
     Ok(report::build(web.core.data(), &fleet, wanted, part)?)
 }
 
-/// Returns a request for the period that `month`, or `since` and `until`, specify.
+/// Returns a report request for the period given by `month`, or by `since` and `until`.
 fn requested_period(view: &View, request: &Request, zone: &Zone) -> Result<ReportRequest> {
     let has_bounds = request.query("since").is_some() || request.query("until").is_some();
     match request.query("month") {

@@ -36,7 +36,7 @@ const ENLARGED_ROWS_MAX: usize = 1_000;
 const EXPANDED_MAX: usize = 12;
 /// Maximum number of targets in the matrix of current problems.
 const PROBLEMS_MAX: usize = 8;
-/// Maximum number of current problems whose table fits on a phone's screen without scrolling.
+/// Maximum number of rows in the table of current problems that fit on a phone's screen.
 const PHONE_PROBLEMS_MAX: usize = 4;
 /// Maximum number of targets that are listed by name above the table of current problems.
 const PROBLEM_NAMES_MAX: usize = 100;
@@ -44,7 +44,7 @@ const PROBLEM_NAMES_MAX: usize = 100;
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
-/// Maximum number of targets that are not down and are named in a group's heading.
+/// Maximum number of targets that a group's heading names, apart from those that are down.
 const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
@@ -170,8 +170,8 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     } else {
         let (worst, count) = counts.remove(0);
         let (colour, text) = headline(view, worst, count);
-        // Make the heading a filter link only if some targets are in other states, so that the
-        // filter has an effect.
+        // Link the heading to a filter for the worst state, unless all targets are in that state
+        // and the filter would have no effect.
         (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", &text) })
     };
 
@@ -217,8 +217,8 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: &str) ->
     element(&tag, text)
 }
 
-/// If results are missing because of the agents, returns the reason, such as
-/// `attic has lost its network`.
+/// If an agent's problem explains why results are missing, returns a description such as
+/// `AGENT has lost its network`.
 fn missing_results_cause(view: &View) -> Option<String> {
     if view.is_public() {
         return None;
@@ -295,8 +295,8 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     out
 }
 
-/// Lists the targets with problems in one paragraph, so that all of them are visible without
-/// scrolling. The paragraph is omitted or hidden if the matrix already shows them all.
+/// Names the targets with problems in one paragraph, so that all of them are visible without
+/// scrolling. The paragraph is omitted or hidden if the table of problems already shows them all.
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
     if problems.len() <= PHONE_PROBLEMS_MAX {
         return String::new();
@@ -385,7 +385,7 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
 /// Formats the search form, the column headings and a description of any active filter.
 fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> String {
     let search = escape_html(&query.search);
-    // The page's JavaScript can only filter the rows that are on the current page.
+    // Enable client-side filtering only if this page lists every target.
     let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
     let form = format!(
         "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{search}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
@@ -457,7 +457,8 @@ fn add_table<'r>(
     for TargetRow { status, config } in rows {
         let name = status.name;
         let tags = config.tags.join(" ");
-        // A failing target shows its full address on the line below instead.
+        // Omit the address in public views, and for failing targets, whose detail line already
+        // shows it.
         let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
         let address =
             if hides_address { String::new() } else { escape_html(&status.address.to_string()) };
@@ -560,7 +561,7 @@ fn pagination(query: &Query, page_count: usize) -> String {
     }
 
     let mut links = String::new();
-    // The requested page may be beyond the last one.
+    // Clamp the previous page's number, because the requested page may be beyond the last one.
     let previous = (page - 1).min(page_count);
     if previous > 0 {
         links += &query.link(previous, query.by, "Previous");
@@ -683,7 +684,8 @@ fn describe_recovery(change: &Change) -> Option<String> {
     match change.on {
         EventKind::Up if duration.is_zero() => Some("up".to_string()),
         EventKind::Up => Some(format!("up after {}", format_elapsed(duration))),
-        // Ignore a shorter disconnection, which is probably just a restart of the agent.
+        // Report an agent's recovery only if the problem lasted long enough. A brief disconnection
+        // is probably just a restart.
         EventKind::Agent if duration >= MIN_DISCONNECTED_TIME => {
             let event = match change.was.condition {
                 Condition::UplinkDown => "network restored",

@@ -191,8 +191,8 @@ fn default_range(view: &View, status: &TargetStatus<'_>, age: Duration) -> Serie
     if age < 4 * HOUR || has_recent_problem { Series::LastHour } else { Series::LastDay }
 }
 
-/// Formats the links that switch the chart's time range. Ranges are offered up to the shortest one
-/// that covers the whole history. Empty if only one range would be offered.
+/// Formats the links that switch the chart's time range. Omits ranges beyond the first one that
+/// covers the whole history, and returns an empty string if only one range remains.
 fn range_links(selected: Series, age: Duration) -> String {
     let mut links = Vec::new();
     for range in Series::CHARTS {

@@ -34,7 +34,8 @@ struct Running {
     path: PathBuf,
     receiver: Mutex<Receiver>,
     notifier: Notifier,
-    /// Whether the receiver was removed. The lock is held while the state file is written.
+    /// Whether the receiver has been removed. This lock is held while writing the state file, so
+    /// that a removed receiver can't recreate it.
     stopped: Mutex<bool>,
 }
 
@@ -108,8 +109,8 @@ impl Receivers {
         }
     }
 
-    /// Lets every receiver check for changes that it must be notified of. Returns when this must be
-    /// called again even if nothing changes.
+    /// Lets each receiver check whether it has anything new to send. Returns the time at which this
+    /// method must be called again, even if nothing changes.
     pub fn observe(&self, manager: &Name, look: &BoardView<'_>) -> Option<Wall> {
         let all = self.running();
         let next_at = all.values().filter_map(|running| {
@@ -164,8 +165,9 @@ impl Running {
         let mut receiver = lock(&self.receiver);
         if let Some(kept) = receiver.take_unsaved_state(now) {
             drop(receiver);
-            // Save the list of past outages first. If a restart lost one, its sequence number would
-            // be reused and the receiver would be notified of the outage again.
+            // Save the list of finished outages before the receiver's state, which refers to them
+            // by sequence number. Otherwise, a restart could reuse a number and report an outage
+            // twice.
             manager.save_announced();
             self.save(manager, &kept);
             return None;

@@ -1,15 +1,16 @@
-//! The state machine of one alert receiver. This module is pure.
+//! The state machine of one alert receiver. This module performs no I/O.
 //!
 //! Alerts are level-triggered. Instead of queueing events, a receiver remembers what it was last
 //! sent, and each message is the difference between that and the current state. A restart or a long
 //! delivery failure therefore produces neither duplicates nor a flood of stale messages.
 //!
 //! At most one message is in flight. If it cannot be delivered for several minutes, it is replaced
-//! by one with the current state. The old message may have arrived despite the error, so the new one
-//! repeats the problems that persist and reports the end of those that don't.
+//! by one with the current state. The old message may have arrived despite the error, so the new
+//! one repeats the problems that persist and reports the end of those that don't.
 //!
-//! A difference of states would miss an outage that began and ended between two messages. The board
-//! numbers such outages, and each message lists those that the receiver has not been sent yet.
+//! Comparing states would miss an outage that began and ended between two messages. Finished
+//! outages therefore have sequence numbers, and each message lists those that the receiver has not
+//! been sent yet.
 
 mod outcomes;
 mod recipients;
@@ -46,7 +47,7 @@ const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 const LATEST_MAX: usize = 200;
 /// Maximum number of e-mail threads that one message continues.
 const THREADS_MAX: usize = 20;
-/// The sentinel value of the next attempt's time while an attempt is in progress.
+/// The value that `try_at` holds while a delivery attempt is in progress.
 const ATTEMPT_RUNNING: Wall = Wall(u64::MAX);
 
 /// A condition that was reported to a receiver, and the time of the report.
@@ -55,8 +56,8 @@ pub struct Notified {
     pub condition: Condition,
     pub since: Wall,
     pub at: Wall,
-    /// Whether the receiver may have missed the message that reported this condition, or one that
-    /// reported an improvement.
+    /// Whether the receiver's view of this condition is uncertain, because a message about it was
+    /// abandoned and may or may not have arrived.
     unsure: bool,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
@@ -71,23 +72,22 @@ pub struct ReceiverState {
     pub in_flight: Option<Notification>,
     /// The sequence number of the last finished outage that was reported to the receiver.
     pub ended_notified: Option<u64>,
-    /// The value of `ended_notified` once the message in flight is delivered.
+    /// The value that `ended_notified` will take once the message in flight is delivered.
     pub ended_in_flight: Option<u64>,
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The edit time of the fleet file from which this state's target names were taken. Renames
-    /// after this time still have to be applied.
+    /// When the target names in this state were last brought up to date, as the time of a fleet
+    /// edit. Renames after that edit still have to be applied.
     pub named_at: Option<Wall>,
-    /// The targets that were reported recently, oldest report first, each with the condition in the
-    /// last message delivered about it.
+    /// The last condition that was delivered for each recently reported target, oldest first.
     pub latest: Option<Vec<(Name, Notified)>>,
     /// The open incidents that have been reported to the receiver. Each is about targets that an
     /// agent can't check.
     pub(crate) incidents: Option<Vec<Incident>>,
-    /// The value of `incidents` once the message in flight is delivered.
+    /// The value that `incidents` will take once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
     /// The e-mail recipients that the server refused, or `None` if it has never refused any.
     pub(crate) recipients: Option<Recipients>,
@@ -104,8 +104,8 @@ impl Notified {
         self.condition.since(self.since)
     }
 
-    /// Returns whether this is a recovery. Recoveries are stored only for services that need them
-    /// to be resent.
+    /// Returns whether the problem has ended. Such entries are kept only for receivers that need
+    /// recovery messages to be repeated, such as Alertmanager.
     fn is_over(&self) -> bool {
         matches!(self.condition, Condition::Fine | Condition::Gone)
     }
@@ -130,11 +130,10 @@ pub struct Receiver {
     /// Whether deliveries are failing permanently. If so, the other receivers are notified of the
     /// failure.
     is_rejecting: bool,
-    /// Whether the last delivery failure belongs to an earlier message rather than to the one being
-    /// sent.
+    /// Whether the last delivery failure was for an earlier message, not the current one.
     is_failure_past: bool,
-    /// When and why the receiver was disabled, if its rule can't be used in this process's
-    /// environment.
+    /// When and why the receiver was disabled, or `None` if it is enabled. A receiver is disabled
+    /// if its settings can't be used in this process's environment.
     disabled: Option<(Wall, String)>,
     /// When the receiver was last enabled, or last stopped failing.
     repaired_at: Wall,
@@ -233,14 +232,14 @@ impl Receiver {
                 listed_max: None,
             });
         } else if self.state.ended_notified != last_ended {
-            // None of the outages up to this number needs to be reported.
+            // Mark all finished outages as handled, because none of them needs a message.
             self.state.ended_notified = last_ended;
             self.save_at = Some(now);
         }
     }
 
-    /// Returns the receiver's targets that an agent can't check, except where another message
-    /// already explains why.
+    /// Returns the targets that the receiver is subscribed to and that an agent can't check. Omits
+    /// those that another alert already explains.
     fn blind_spots<'f>(
         &self,
         facts: &'f impl AlertSource,
@@ -271,7 +270,8 @@ impl Receiver {
         if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
-    /// Returns each change in the set of targets that an agent cannot check, with a description.
+    /// Returns the alerts to send about agents that have lost or regained the ability to check some
+    /// targets, including reminders. Each comes with its message text.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.state.notified.keys() {
@@ -294,8 +294,8 @@ impl Receiver {
         changes
     }
 
-    /// Stores the receiver's updated `incidents`, and schedules the next check and message. These
-    /// updates take effect immediately, without waiting for a message to be delivered.
+    /// Stores the updated `incidents` immediately, without waiting for a delivery. Also schedules
+    /// the next review, and ends the `group_wait` period if there is a new incident.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -303,14 +303,14 @@ impl Receiver {
             self.save_at = Some(now);
         }
         if review.agents.values().any(AgentReview::has_opened) {
-            // Backdate the start of the wait, because an incident is only opened after `group_wait`
-            // has passed.
+            // Treat `group_wait` as already over, because a new incident has waited that long
+            // before being opened.
             let waited_since = now.before(self.rule.group_wait);
             self.waiting_since = Some(self.waiting_since.unwrap_or(now).min(waited_since));
         }
     }
 
-    /// Returns the incidents that are open once a message with these events has arrived.
+    /// Returns the incidents that will be open once a message with these `events` is delivered.
     fn incidents_after(&self, events: &[AlertEvent], review: &Review) -> Option<Vec<Incident>> {
         let mut incidents = self.state.incidents.clone().unwrap_or_default();
         for event in events {
@@ -331,13 +331,13 @@ impl Receiver {
         }
         self.try_at = now;
         self.save_at = Some(now);
-        // For changes that happen during the delivery, `group_wait` starts now.
+        // Start the next `group_wait` period now, so that it overlaps with this delivery.
         self.waiting_since = Some(now);
         self.state.in_flight = Some(message);
     }
 
-    /// Removes the stored recoveries that no longer need to be resent. Also removes entries that
-    /// refer to the manager by a former name.
+    /// Discards recoveries that no longer need to be resent, and entries that refer to the manager
+    /// by a former name.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -361,7 +361,8 @@ impl Receiver {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // An incident management service groups events itself, so it needs no wait after a burst.
+        // Skip the extra delay after a burst of events for services such as PagerDuty, which group
+        // events themselves.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         let burst_ends = if groups_bursts { self.burst_at.after(BURST_WAIT) } else { Wall(0) };
         self.due_at = since.after(self.rule.group_wait).max(burst_ends);
@@ -423,14 +424,14 @@ impl Receiver {
         mut ended: Vec<AlertEvent>,
         now: Wall,
     ) -> Vec<AlertEvent> {
-        // New events come before reminders.
+        // Sort new events before reminders.
         differences.sort_by_key(|change| {
             (change.was.condition == change.is.condition, change.is.condition)
         });
         let closes = |change: &Change| self.rule.has_incidents() && change.is_recovery();
         let (mut wanted, others): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| self.wants(change.on) || closes(change));
-        // The remaining changes go into the next message.
+        // Leave any changes beyond the limit for the next message.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| facts.event(change)).collect();
@@ -461,15 +462,16 @@ impl Receiver {
         events
     }
 
-    /// Returns whether a past outage must be listed in addition to `events`. `ended` holds all the
-    /// unreported past outages.
+    /// Returns whether a finished `outage` needs its own entry in a message, because `events`
+    /// doesn't cover it. `ended` holds all finished outages that are still unreported.
     fn has_missed(&self, outage: &AlertEvent, ended: &[AlertEvent], events: &[AlertEvent]) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
-            // The existing event may already report the end of this outage.
+            // List the outage separately, unless `event` already reports its end.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(known) = self.state.notified.get(&outage.subject) else { return true };
-        // If the start of the last outage was reported, its end is reported as a normal recovery.
+        // Don't list the subject's outages if the start of the latest one was reported, because a
+        // normal recovery event will report its end.
         let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
         let is_known = known.condition == Condition::Down && !known.unsure;
         !is_known || known.at < last.began()
@@ -485,8 +487,8 @@ impl Receiver {
         }
     }
 
-    /// Returns when the next reminder is due, or the next notice that a target can't be checked,
-    /// whichever is earlier. Assumes that nothing changes until then.
+    /// Returns when the next reminder or the next alert about an uncheckable target is due,
+    /// assuming that nothing changes until then.
     pub fn reminds_at(&self) -> Option<Wall> {
         let oldest = self.state.notified.values().map(|known| known.at).min();
         let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
@@ -550,7 +552,7 @@ impl Receiver {
         Some(message)
     }
 
-    /// Makes `message` a reply to the e-mails that first reported its problems.
+    /// Makes `message` a reply to the e-mails that first reported the problems in it.
     pub(crate) fn add_to_threads(&self, message: Notification) -> Attempt {
         let mut replies_to = Vec::new();
         for event in &message.events {
@@ -565,8 +567,8 @@ impl Receiver {
 
     fn record_latest(&mut self, now: Wall) {
         let latest = self.state.latest.get_or_insert_default();
-        // A message lists the current state first, so iterate in reverse to give that state
-        // precedence.
+        // Iterate in reverse so that a target's current state, which is listed first, overwrites
+        // its past outages.
         for event in self.state.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
@@ -618,11 +620,12 @@ impl Receiver {
         self.save_at = Some(now);
     }
 
-    /// Returns the condition that `message` reports for each subject. If a subject was last
-    /// reported as down, listing a finished outage of it counts as reporting its recovery.
+    /// Returns the condition that `message` reports for each subject. For a subject that was last
+    /// reported as down, a finished outage in the message counts as a recovery.
     fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut reported = BTreeMap::new();
-        // A past outage does not resolve an incident; only a recovery event does.
+        // Ignore finished outages for services such as PagerDuty, where only a recovery event
+        // closes an incident.
         let past = message.events.iter().filter(|event| {
             event.is_past()
                 && !self.rule.has_incidents()
@@ -639,16 +642,16 @@ impl Receiver {
         reported.into_iter().collect()
     }
 
-    /// Returns the e-mail thread of `subject` once `message` has reported it.
+    /// Returns the ID of the e-mail thread that `subject` will belong to once `message` is sent.
     fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
-        // Only e-mails about problems are threaded. Watchdog messages would form one endless
-        // thread.
+        // Use threads only for e-mail, and not for the manager's periodic watchdog messages, which
+        // would form one endless thread.
         if !matches!(self.rule.way, DeliveryMethod::Mail(_))
             || matches!(subject, Subject::Manager(_))
         {
             return None;
         }
-        // A message that may have been lost can't serve as the start of a thread.
+        // Start a new thread if the previous message may have been lost.
         let known = self.state.notified.get(subject).filter(|known| !known.unsure);
         known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
     }
@@ -658,7 +661,7 @@ impl Receiver {
         self.state.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
 
-    /// Records a condition as reported, or as not needing a report.
+    /// Records `reported` as the last condition of `subject` that the receiver knows about.
     fn set_notified(&mut self, subject: &Subject, reported: Notified) {
         self.save_at = Some(reported.at);
         let known = self.state.notified.remove(subject).filter(Notified::is_over);
@@ -700,7 +703,7 @@ impl Receiver {
         now: Wall,
     ) -> Vec<Change> {
         let mut subjects: BTreeSet<Subject> = facts.failing().into_iter().collect();
-        // A receiver that is failing itself is not notified about other failing receivers.
+        // Don't notify a failing receiver about other failing receivers.
         let fails = self.state.failing.is_some();
         subjects.retain(|subject| {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
@@ -728,14 +731,15 @@ impl Receiver {
     ) -> Option<Change> {
         let is = self.wanted_fact(facts, &subject)?;
         let known = self.surely_known(&subject, is, now);
-        // A reported outage may have ended, and further outages may have followed it.
+        // If the subject was last reported as down, check whether an outage has ended since then.
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // Report the end of this outage. Any failure after it was too short to count as another
-            // outage.
+            // The subject is healthy now, so report the end of `outage`. Any later failure was too
+            // short to count as an outage.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
-            // The subject was last reported as down, but has recovered and failed again since then.
+            // Report a new outage, because the subject has recovered and failed again since it was
+            // last reported as down.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
             Some(outage) => (outage.was, is),
             None if self.is_news(known, is, now) => (known.fact(), is),
@@ -744,9 +748,9 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns the last condition of `subject` that has certainly reached the receiver. If the
-    /// message about the current condition (`is`) may have been lost, assumes that no problem was
-    /// reported.
+    /// Returns the condition of `subject` that the receiver was last sent. If that equals the
+    /// current condition (`is`) but the message may have been lost, returns `Fine`, so that the
+    /// problem is reported again.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
@@ -756,7 +760,7 @@ impl Receiver {
     /// Returns whether the current condition, `is`, needs a message. It does if it has changed, if
     /// a certificate has crossed a warning threshold, or if a reminder is due.
     fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
-        // The removal of a subject is only reported if it had an open problem.
+        // Don't report the removal of a subject that had no open problem.
         if known.fact().is_fine() && is.condition == Condition::Gone {
             return false;
         }
@@ -764,10 +768,11 @@ impl Receiver {
         is.differs_from(known.fact()) || reminds
     }
 
-    /// Returns the subject's condition as it applies to this receiver, or `None` if it is undecided.
+    /// Returns the subject's condition as it applies to this receiver, or `None` if it is
+    /// undecided.
     ///
-    /// A slow target is up unless the receiver subscribes to `slow`. A flapping target can count as
-    /// down while it is responding; in that state neither an outage nor a recovery is reported.
+    /// A slow target counts as up unless the receiver subscribes to `slow`. If a flapping target is
+    /// responding but still counts as down, neither an outage nor a recovery is reported.
     fn wanted_fact(&self, facts: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
         let is = facts.fact(subject)?;
         let condition = match is.condition {

@@ -68,7 +68,7 @@ impl Receiver {
             return self.clear_failure(now);
         };
 
-        // An earlier message's rejection must not lengthen this message's backoff.
+        // Restart the backoff if the last failure was for an earlier message.
         let is_new_message = std::mem::take(&mut self.is_failure_past);
         let earlier = self.state.failing.take().filter(|_| !is_new_message);
         let since = earlier.as_ref().map_or(now, |(since, _)| *since);
@@ -84,8 +84,8 @@ impl Receiver {
             Retry::Shorter | Retry::SkipMessage => {
                 self.mark_delivered();
                 self.is_failure_past = true;
-                // A mail server usually rejects a message because of an address, so the next
-                // message will be rejected too.
+                // For e-mail, assume that later messages will be rejected too, because the cause is
+                // usually a bad address.
                 self.is_rejecting = matches!(self.rule.way, DeliveryMethod::Mail(_));
                 format!("{error}: the message was rejected permanently")
             }
@@ -186,8 +186,8 @@ impl Receiver {
         self.state.recipients.as_ref()?.due(now)
     }
 
-    /// Returns when a message is next due to be resent to the recipients that it didn't reach. A
-    /// message in flight has priority.
+    /// Returns when the next resend to refused recipients is due, or `None` if there is none, the
+    /// receiver is disabled, or another message is in flight.
     pub(crate) fn deferred_at(&self) -> Option<Wall> {
         if self.disabled.is_some() || self.state.in_flight.is_some() {
             return None;

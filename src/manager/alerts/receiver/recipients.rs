@@ -59,7 +59,8 @@ impl Recipients {
             Retry::After(_) => self.defer(attempt.clone(), now),
             Retry::Hourly => {
                 self.defer(attempt.clone(), now);
-                // Postpone all messages, because each of them would repeat the rejected login.
+                // Postpone all queued messages, because the server would reject the login for each
+                // of them.
                 for deferred in &mut self.deferred {
                     deferred.try_at = now.after(HOURLY);
                 }

@@ -78,8 +78,8 @@ impl Arrivals {
                 streams.push(history.read(scope, self.span)?);
             }
 
-            // This is a k-way merge. `heads` holds the next record of each stream, and `queue`
-            // orders the streams by that record's arrival time.
+            // Merge the streams by arrival time (a k-way merge). `heads` holds the next record of
+            // each stream, and `queue` orders the streams by that record.
             let mut heads = Vec::new();
             let mut queue = BinaryHeap::new();
             for (index, stream) in streams.iter_mut().enumerate() {
@@ -122,8 +122,8 @@ fn link_changes_within(histories: &[AgentHistory], span: Span) -> Vec<LinkChange
         changes.push(LinkChange { at: span.from, agent, state });
     }
     changes.extend(within);
-    // Machines that have used the same name have separate histories but the same connection
-    // changes, so remove the duplicates.
+    // Remove duplicates. They occur if several machines have used the same agent name, because each
+    // of their histories lists the same connection changes.
     changes.dedup();
     changes
 }
@@ -179,7 +179,7 @@ impl AgentHistory {
             let duration_us = if let Body::Result(sample) = &record.body { sample.us } else { 0 };
             let ready_at = created_at.after(Duration::from_micros(duration_us));
 
-            // Records are sent in sequence, so none can arrive before its predecessor.
+            // Keep the arrival times monotonic, because an agent sends its records in order.
             latest_arrival = latest_arrival.max(self.arrival_time(ready_at));
             if !span.contains(created_at) {
                 return None;

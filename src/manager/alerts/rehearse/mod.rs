@@ -1,7 +1,8 @@
 //! Replays stored results to find out which alerts a fleet file would have sent.
 //!
-//! The records of all histories are fed, in order of arrival, to the same board and receivers that
-//! a running manager uses. Nothing is sent: every notification counts as delivered immediately.
+//! The records of all histories are fed, in order of arrival, to the same `Board` and `Receiver`
+//! types that a running manager uses. Nothing is sent: every notification counts as delivered
+//! immediately.
 
 mod arrivals;
 mod print;
@@ -73,7 +74,7 @@ struct Replay {
 /// Fails if the data directory cannot be read.
 pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Result<Rehearsal> {
     let silences = Silences::load(data)?;
-    // Start early, so that the states at the start of the window are not reported as changes.
+    // Start the replay before the window, so that the initial states aren't reported as changes.
     let lookback = current.lookback().max(candidate.lookback());
     let start = window.from.before(lookback).max(uncompacted_since(data)?).min(window.until);
     let window = Span { from: window.from.max(start.after(lookback)), ..window };
@@ -212,7 +213,7 @@ impl<'f> ReplayManager<'f> {
         }
     }
 
-    /// Advances to a record's arrival time, and applies the record to the board.
+    /// Advances the simulated time to a record's arrival, and updates the targets' states from it.
     fn receive(&mut self, agent: &Name, arrival: &Arrival) {
         self.advance_to(arrival.at);
         let manager_time = |at: Wall| at.offset_by(arrival.ahead_ms.saturating_neg());
@@ -232,8 +233,8 @@ impl<'f> ReplayManager<'f> {
         by_receiver
     }
 
-    /// Schedules the next evaluation round for `at`, or as soon afterwards as the minimum gap
-    /// between rounds allows. A round that is already scheduled earlier keeps its time.
+    /// Schedules the next evaluation round for `at`, or later if the minimum interval between
+    /// rounds requires it. Does nothing if an earlier round is already scheduled.
     fn request_round(&mut self, at: Wall) {
         let earliest = self.last_round_at.after(rounds::MIN_ROUND_INTERVAL).max(at);
         self.next_round_at = self.next_round_at.min(earliest);
@@ -273,8 +274,8 @@ impl<'f> ReplayManager<'f> {
         self.next_round_at = self.idle_until(now).max(now.after(rounds::MIN_ROUND_INTERVAL));
     }
 
-    /// Returns the earliest time at which a round could find a change without any new input.
-    /// Skipping the rounds before it keeps long rehearsals fast.
+    /// Returns the earliest time at which an evaluation could find a change without new input.
+    /// Skipping ahead to that time keeps long replays fast.
     fn idle_until(&mut self, now: Wall) -> Wall {
         let receivers = self.receivers.iter().map(|(receiver, _)| receiver);
         let is_waiting = receivers.clone().any(|receiver| receiver.waits_until().is_some());
@@ -282,8 +283,8 @@ impl<'f> ReplayManager<'f> {
         let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
-        // Don't skip rounds while a receiver is waiting, or while receivers have yet to see this
-        // round's outcome. In the second case, `pause` is shorter than the maximum.
+        // Don't skip ahead while a receiver is in its `group_wait` period, or while receivers have
+        // yet to see this round's results (which a shortened `pause` indicates).
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

@@ -31,9 +31,9 @@ struct Removal {
     others: Vec<Name>,
 }
 
-/// Removes the targets that the arguments select from the fleet file at `path`, with their data.
+/// Removes the selected targets from the fleet file at `path`, and hides their recorded data.
 ///
-/// Only the running manager can forget data, so nothing is changed unless it responds.
+/// Only the running manager can hide data, so nothing is changed unless it responds.
 pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let selectors = args.positionals();
@@ -74,8 +74,8 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     Ok(text)
 }
 
-/// Removes the entries that `selectors` match. A selector that is listed in `has_data` is allowed
-/// to match nothing.
+/// Removes the entries that `selectors` match. A selector in `has_data` refers to recorded data, so
+/// it doesn't have to match anything in `fleet`.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -95,8 +95,8 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // If a target is selected only through its group, keep the data from the time that it
-            // spent in other groups.
+            // Don't send the name of a target that is selected only through its group, so that it
+            // keeps the data from its time in other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());

@@ -101,8 +101,8 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
     };
     let outcome = fleet_file::change(&path, KeyRule::Waived, |fleet| {
         let mut outcome = add_rows(fleet, &rows);
-        // Tolerate some invalid lines in a list. If at least half are invalid, the input is
-        // probably not a list at all, and one error is enough to show that.
+        // Skip a list's invalid lines if they are a minority. Otherwise the input is probably not a
+        // list of targets at all, so fail with only the first error.
         if is_list && outcome.added.len() + outcome.existing > outcome.invalid {
             return Ok(outcome);
         }
@@ -114,7 +114,7 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
 
     let monitoring = reload_if_in_use(args, &path, &outcome.heartbeats)?;
     let text = format!("{}: {outcome}\n{monitoring}\n", path.display());
-    // Invalid lines affect the exit code, so that scripts notice them.
+    // Exit with a failure code if any line was invalid, so that scripts notice.
     if outcome.invalid == 0 { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
 }
 
@@ -168,11 +168,13 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let text = words.join(if is_single_target { " " } else { "\n" });
     let mut rows = parse_service_list(&text);
     for row in &mut rows {
-        // Identify a line that was pasted from a table by its address rather than by its name.
+        // Detect duplicates by name for typed targets, but by address for lines pasted from a
+        // table.
         row.is_named = !is_table_row(&row.text);
 
         let lacks_port = matches!(row.endpoint, Err(SkipReason::Unsupported(NO_PORT)));
-        // In `10.0.0.7 10.0.0.8`, the first address is not meant as a name for the second.
+        // Don't treat an IP address as a target's name, because `10.0.0.7 10.0.0.8` means two
+        // hosts.
         let is_named_by_ip = row.names.first().is_some_and(|name| name.parse::<IpAddr>().is_ok());
         if lacks_port && !is_named_by_ip && !is_table_row(&text) {
             if let Ok(address) = TargetAddress::ping(&row.text) {
@@ -266,9 +268,10 @@ pub struct AddOutcome {
     skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     invalid: usize,
-    /// The groups that have their own agents. Empty unless targets were added outside these groups.
+    /// The groups that have their own agents, to suggest as values for `--group`. Empty unless a
+    /// target was added outside these groups.
     sites: Vec<Name>,
-    /// The group of the new targets. Only set if that group has no agent, but other groups do.
+    /// The group of the new targets, if it has no agent of its own.
     group_without_agent: Option<Name>,
     /// For each new target whose name could not be kept, the old and the new name.
     renamed: Vec<String>,
@@ -287,7 +290,7 @@ pub struct AddOutcome {
 }
 
 impl AddOutcome {
-    /// Returns hints for new targets whose kind of check may not be the one that the user expects.
+    /// Returns hints about anything in the new targets that may surprise the user.
     pub(super) fn hints(&self) -> Vec<String> {
         let mut hints = Vec::new();
         if !self.renamed.is_empty() {
@@ -409,8 +412,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Ignore heartbeats and targets with credentials. If they have no group, they are assigned only
-    // to the manager rather than to all agents.
+    // Give hints about groups only if every agent may probe some new target. Heartbeats and
+    // manager-only targets don't count.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -455,10 +458,10 @@ fn look_up<'a>(
     index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position])
 }
 
-/// Builds the target for a row, or returns `None` if the fleet already has it.
+/// Builds the target for an input row, or returns `None` if the fleet already has it.
 ///
-/// Heartbeats and targets from the command line are identified by name. Any other row is identified
-/// by its address and, if it is a URL, by the request that the URL implies.
+/// Duplicates are detected by name for heartbeats and for targets from the command line. Other rows
+/// are compared by address and, for a URL, by the request that it implies.
 fn new_target(
     row: &Service,
     fleet: &Fleet,
@@ -493,8 +496,8 @@ fn new_target(
         let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
         exchange_matches && (!is_named || address == target.full_address())
     });
-    // The target may already be in the fleet file without an explicit name, in which case it has a
-    // default name derived from its address.
+    // Also look for an existing target that has no explicit name, and so is named after its
+    // address.
     let exists_unnamed = row.names.is_empty()
         && look_up(fleet, index, &default_name_for(&address)).any(|target| {
             target.name.as_str().starts_with('-') && target.full_address() == address
@@ -545,7 +548,7 @@ fn unused_name(
 /// Fails if a selector matches nothing, an address is ambiguous, or a remaining target depends on a
 /// removed one. The caller must then discard `fleet`.
 fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTarget>> {
-    // There may be thousands of both targets and selectors, so avoid a linear search for each.
+    // Index the targets to avoid a linear search per selector, as there may be thousands of both.
     let mut index = HashMap::<String, Vec<&str>>::new();
     for target in &fleet.targets {
         let name = target.name.as_str();

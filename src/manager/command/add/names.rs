@@ -45,7 +45,8 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
         return vec![name_after(address)];
     }
     let with_service = match row.names.get(1) {
-        // Text with spaces or dots is more likely a description than the name of a service.
+        // Don't use text with spaces or dots as a suffix, because it is probably a description
+        // rather than a service name.
         Some(service) if !service.contains([' ', '.']) => format!("{name}-{}", sanitize(service)),
         _ => name.clone(),
     };
@@ -76,7 +77,8 @@ fn sanitize(text: &str) -> String {
     let mut name = String::new();
     for letter in text.chars() {
         match transliterate(letter) {
-            // macOS stores an accent as a separate character after its letter.
+            // Turn a decomposed umlaut (a vowel plus a combining diaeresis, as macOS writes it)
+            // into `ae`, `oe` or `ue`.
             Some(_) if letter == COMBINING_DIAERESIS => {
                 if name.ends_with(['a', 'o', 'u', 'A', 'O', 'U']) {
                     name.push('e');

@@ -55,8 +55,8 @@ pub struct Audit {
     /// last.
     pub agents: Vec<AgentAudit>,
     pub damage: Vec<DamagedLines>,
-    /// The paths of the missing or damaged files among those that list each agent's runs. Without
-    /// these files, earlier data loss can't be detected.
+    /// The paths of missing or damaged `Runs` files. Such a file records where each of an agent's
+    /// process lifetimes ended, and is needed to detect lost history files.
     pub unlisted: Vec<PathBuf>,
 }
 
@@ -69,7 +69,7 @@ pub struct AgentAudit {
     pub epochs: Vec<EpochAudit>,
 }
 
-/// The record counts for one run of an agent.
+/// The record counts for one epoch, which lasts from an agent's start to its exit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochAudit {
     pub epoch: Epoch,
@@ -79,8 +79,7 @@ pub struct EpochAudit {
     pub missing: u64,
     /// The number of records that are stored more than once.
     pub duplicate: u64,
-    /// The number of records after `last` that the agent has reported but the manager has not
-    /// fetched.
+    /// The number of records after `last` that exist on the agent but haven't been fetched yet.
     pub to_fetch: u64,
     /// The number of records that were stored, and later deleted by the retention policy.
     pub retired: u64,
@@ -88,8 +87,8 @@ pub struct EpochAudit {
 
 /// Audits every history in the data directory.
 pub fn run(data: &Path) -> Result<Audit> {
-    // Load the agents' states before their histories, so that records fetched in between aren't
-    // counted as outstanding.
+    // Load the agents' states before scanning their histories, so that records that arrive in
+    // between aren't reported as still to be fetched.
     let mut states = Vec::new();
     for name in agent_state::names(data)? {
         let state = AgentState::load(data, &name)?;
@@ -113,8 +112,9 @@ pub fn run(data: &Path) -> Result<Audit> {
     Ok(audit)
 }
 
-/// Audits one agent, and adds the result to `audit`. The agent's history files are compared with
-/// the saved list of its runs, and with the record ranges that the agent has `announced`.
+/// Audits one agent, and adds the result to `audit`. Compares the agent's history files with the
+/// saved list of its epochs (process lifetimes), and with the record ranges that it has
+/// `announced`.
 fn audit_agent(
     data: &Path,
     name: Name,
@@ -122,9 +122,9 @@ fn audit_agent(
     announced: &[EpochRange],
     audit: &mut Audit,
 ) -> Result<()> {
-    // A running manager may append or delete records during the scan, and neither must be reported
-    // as a loss. The list of runs is therefore read twice. The copy from before the scan shows
-    // where each run ends, and the copy from after it shows which records were deleted.
+    // Read the list of epochs (agent process lifetimes) twice, so that records that a running
+    // manager appends or deletes during the scan aren't reported as lost. The copy from before the
+    // scan shows where each epoch ends, and the later copy shows which records were deleted.
     let list_path = run_log::path(data, id);
     let (runs_before, has_list) = Runs::read(&list_path)?;
     let mut scans = scan_history(&agent_state::history_dir(data, id))?;
@@ -133,8 +133,8 @@ fn audit_agent(
         audit.unlisted.push(list_path);
     }
 
-    // Add the runs that should exist but have no files. A run that was removed from the list during
-    // the scan isn't lost.
+    // Add an empty scan for each epoch that should have files but has none. Skip epochs that were
+    // deleted during the scan, because they weren't lost.
     let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
     let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.contains(run.run));
     let listed = listed.map(|run| (run.run, run.order));
@@ -178,7 +178,7 @@ struct EpochScan {
     order: u64,
     /// The sequence number just before the first record in the oldest file.
     before: u64,
-    /// The totals for the records up to `before`, if the oldest segment provides them.
+    /// The cumulative record counts up to the start of the oldest file, if that file stores them.
     base: Option<Totals>,
     totals: Totals,
     missing: u64,
@@ -204,11 +204,11 @@ impl EpochScan {
         Ok(scan)
     }
 
-    /// Compares the records found on disk with what was saved about the `run`, and with the last
-    /// sequence number that the agent has `announced`.
+    /// Compares the records on disk with the saved metadata for this epoch (`run`), and with the
+    /// last sequence number that the agent has `announced`.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
-        // Without a saved list of runs, assume that the retention policy deleted all records before
-        // the oldest file.
+        // Without a saved list of epochs, assume that the retention policy deleted all records
+        // before the oldest file.
         let deleted = match self.base {
             Some(totals) if !has_list || self.before < run.deleted.last => {
                 Mark { last: self.before, totals }
@@ -219,8 +219,8 @@ impl EpochScan {
         totals += self.totals;
 
         let last_read = self.walked.next - 1;
-        // Records that were acknowledged but aren't on disk count as missing rather than
-        // outstanding, because the agent may have deleted its copies.
+        // Count acknowledged records that aren't on disk as missing. They can't be expected to
+        // arrive again, because the agent may have deleted its copies.
         let last = last_read.max(run.end.last);
         let missing_at_start = self.before.saturating_sub(deleted.last);
         let missing_at_end = last - last_read;

@@ -254,8 +254,8 @@ impl Menu<'_> {
         })
     }
 
-    /// Returns an agent that joined by invitation and is in the fleet `before` but not in the fleet
-    /// `after`. Removing such an agent deletes its key.
+    /// Returns an invited agent that an edit removes from the fleet, if any. Removing such an agent
+    /// deletes its key, which locks it out.
     fn locked_out_agent(&self, before: &Fleet, after: &Fleet) -> Option<Name> {
         let agent = before.agents.iter().find(|agent| {
             invitations::key_file_of(&self.data, agent).is_some()
@@ -280,7 +280,8 @@ impl Menu<'_> {
             }
         }
 
-        // An item's name takes precedence over the commands `add`, `rehearse`, `n` and `p`.
+        // If an item is named `add`, `rehearse`, `n` or `p`, treat that word as the item rather
+        // than as the command.
         let find = |word: &str| editor.find_item(fleet, word, None);
         match words[..] {
             ["add", _, ..] if find("add").is_err() => editor.hints = add_line(fleet, command)?,
@@ -406,7 +407,7 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
-    // These settings are mutually exclusive, so at most one of them has a value.
+    // Collect the settings that can fill the address column. At most one of them has a value.
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
@@ -542,7 +543,7 @@ fn entry_settings<T: Entry>(
 
     let mut rows = Vec::new();
     for (index, [key, value, description]) in settings(entry).into_iter().enumerate() {
-        // Show only the first clause. The manual has the full description.
+        // Show only the first clause of the setting's description. The manual has the full text.
         let meaning =
             description.split([':', ';', '.']).next().unwrap_or_default().replace('`', "");
         rows.push(SettingRow { number: (index + 1).to_string(), key, meaning, value });

@@ -30,7 +30,7 @@ pub(super) fn add_window(fleet: &mut Fleet, pattern: &str, words: &[&str]) -> Re
         let (from, until) = words.split_at(words.len() / 2);
         let from = from.join(" ");
         let until = until.join(" ");
-        // A time that ends in `Z` is always in UTC.
+        // Treat times that end in `Z` as UTC, whatever the fleet's time zone is.
         let is_utc = from.ends_with('Z');
         if is_utc != until.ends_with('Z') {
             return Err(Error::new("expected both times with a Z, or both without"));
@@ -47,7 +47,7 @@ pub(super) fn add_window(fleet: &mut Fleet, pattern: &str, words: &[&str]) -> Re
     Ok(())
 }
 
-/// Parses a time in the form in which a window stores it, without applying any time zone.
+/// Parses a date and time for a maintenance window, without applying any time zone.
 fn parse_clock_time(text: &str) -> Result<Wall> {
     let time = text.trim_end_matches('Z');
     let has_own_offset = time.contains(['+', 'U']) || time.matches('-').count() > 2;

@@ -164,7 +164,7 @@ impl Menu<'_> {
     fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
-        // Each target is saved immediately, so nothing is lost if the input ends.
+        // Save each target immediately, so that nothing is lost if the input ends.
         let mut hints = self.add_to_new_file(path, first_target).unwrap_or_default();
         loop {
             console.print_lines(hints.iter().map(String::as_str))?;
@@ -183,8 +183,8 @@ impl Menu<'_> {
         self.adopt_local_agent(console, path)?;
         self.apply_saved(console, path)?;
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
-        // Open the live view only if no URL was printed, because it would clear the screen before
-        // the user can copy one.
+        // Don't open the live view after printing heartbeat URLs, because it would clear the screen
+        // before the user can copy them.
         if !self.print_heartbeat_urls(console, &targets)? {
             live::run(self.ask, console.lines, None);
         }
@@ -203,8 +203,8 @@ impl Menu<'_> {
         })
     }
 
-    /// If an agent is running on this host and no manager uses it, adds it to the fleet in place of
-    /// the built-in agent.
+    /// Replaces the fleet's built-in agent with a standalone agent on this host, if one is running
+    /// and has no manager yet.
     fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
         let agent = (self.ask)(&[control_client::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
         if agent.is_empty() {
@@ -248,7 +248,7 @@ fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
         fleet.agents.push(FleetAgent::new(name.parse()?, contact));
         return Ok(Vec::new());
     }
-    // Users often type the command name too, so `add 10.0.0.7:80` must not create a target "add".
+    // Strip a leading `add`, which users often type, so that it doesn't become the target's name.
     let text = text.strip_prefix("add ").unwrap_or(text);
     let rows = add::parse_typed_targets(&[text.to_string()]);
     Ok(add::add_rows(fleet, &rows).require_none_skipped()?.hints())

@@ -1,8 +1,9 @@
 //! The matrix of targets (rows) and agent locations (columns) that the status page and the terminal
 //! both display.
 //!
-//! A row of failures points to the service, and a column of failures to the location. An agent that
-//! is offline or has lost its network is marked as such in each of its cells.
+//! A row of failures suggests a problem with the service, and a column of failures a problem with
+//! the location. An agent that is offline or has lost its network is marked as such in each of its
+//! cells.
 
 use crate::base::keyword::words;
 use crate::base::text::format_list;
@@ -126,7 +127,7 @@ impl<'s> LocationMatrix<'s> {
         if self.locations.len() <= max_columns {
             return self;
         }
-        // If every target is probed from a single location, one column is enough.
+        // Merge all locations into one column if no target is probed from more than one.
         let is_sparse = self.rows.iter().all(|line| line.cells.iter().flatten().count() <= 1);
         let kept_count = if is_sparse { 0 } else { max_columns.saturating_sub(1) };
         let mut columns = self.columns_by_rarity();
@@ -187,8 +188,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, "away"));
     }
-    // An agent whose internet connection is down still has valid results for the targets on its
-    // LAN.
+    // If the agent has lost its internet connection, show "no network" only for targets without a
+    // current result. Its results for LAN targets are still valid.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
     if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));
@@ -211,8 +212,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     })
 }
 
-/// Returns when the target entered its state. If some agents reach the target and others don't,
-/// returns when the first of those others saw it go down.
+/// Returns when the target entered its current state. If it is down for only some agents, returns
+/// when the first of them saw it go down.
 fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
     down.filter_map(|row| row.since).min().or(target.since)
@@ -233,7 +234,8 @@ pub(crate) fn failure_label_for<'a>(kind: &CheckKind, why: FailureKind, text: &'
 /// Returns a short label for a failure: the HTTP status if its text reports one, and otherwise its
 /// kind. The label contains no other part of the text, so it may appear on a public page.
 fn short_reason(why: FailureKind, text: &str) -> &str {
-    // Older agents check HTTP with a script, which reports `HOST:PORT returned 502 Bad Gateway`.
+    // Strip the prefix that older agents put before the HTTP status, as in
+    // `HOST:PORT returned 502 Bad Gateway`.
     let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
     let first_word = after_address.unwrap_or(text).split([' ', ',']).next().unwrap_or_default();
     let is_status = first_word.len() == 3 && first_word.bytes().all(|byte| byte.is_ascii_digit());
@@ -318,7 +320,7 @@ fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
     })
 }
 
-/// Describes the agents that can't provide results, such as `attic has lost its network`. Returns
+/// Describes the agents that can't provide results, such as `AGENT has lost its network`. Returns
 /// `None` if there are none.
 pub fn describe_unavailable_agents<'a>(
     agents: impl Iterator<Item = &'a AgentStatus>,

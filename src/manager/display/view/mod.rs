@@ -25,7 +25,7 @@ const FRAME_LINES: usize = 6;
 /// Maximum number of lines for the agent problems and events at the bottom of the screen. Up to
 /// this limit, they get an eighth of the screen's height.
 const BOTTOM_MAX: usize = 10;
-/// Maximum number of targets that don't fit on the current page but are still listed by name.
+/// Maximum number of targets from later pages whose names are listed below the table.
 const OTHERS_MAX: usize = 40;
 
 /// An SGR escape sequence (ECMA-48) that sets the colour of a piece of text.
@@ -45,7 +45,8 @@ enum Colour {
 type StyledLine = Vec<(String, Style)>;
 
 /// Renders the frame for a live view request. The parameters are the page, columns, rows and colour
-/// flag. Returns `None` if they are malformed. Times are in `zone`, or by default in the fleet's.
+/// flag. Returns `None` if they are malformed. Times are shown in `zone`, which defaults to the
+/// fleet's time zone.
 pub fn render_frame(
     board: &Board,
     now: Wall,
@@ -101,8 +102,8 @@ fn draw(
 
     let mut out = String::from("\x1b[H");
     for line in &lines {
-        // After a full line, the cursor is still on the last character, so clearing the rest of the
-        // line would erase that character.
+        // Don't clear to the end of a line that fills the terminal's width. The cursor is still on
+        // the last character, which would be erased.
         let is_full = draw_line(line, size.columns, colour, &mut out) == 0;
         out += if is_full { "\n" } else { "\x1b[K\n" };
     }
@@ -152,7 +153,8 @@ fn header(snapshot: &Snapshot) -> StyledLine {
     vec![(text, style)]
 }
 
-/// Lists the targets that don't fit on this page in up to two lines, or returns one blank line.
+/// Returns up to two lines that name the targets that don't fit on this page, or one blank line if
+/// there are none.
 fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
     if targets.is_empty() {
         return vec![vec![(String::new(), DIM)]];
@@ -163,7 +165,7 @@ fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLin
         return vec![vec![(text, DIM)]];
     }
 
-    // Names and states are ASCII, so byte offsets are columns.
+    // Splitting at a byte offset is safe, because names and states are ASCII.
     let (first, rest) = text.split_at(text[..columns].rfind(' ').unwrap_or(columns));
     vec![vec![(first.to_string(), DIM)], vec![(rest.trim_start().to_string(), DIM)]]
 }

@@ -70,7 +70,7 @@ pub(crate) fn short_tables(
     join_tables(&tables, width)
 }
 
-/// Joins the tables that are not empty with blank lines, and truncates each line to `width`.
+/// Joins the non-empty tables, separated by blank lines, and truncates each line to `width`.
 fn join_tables(tables: &[String], width: usize) -> String {
     let tables: Vec<&str> =
         tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty()).collect();
@@ -112,8 +112,8 @@ fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -
     following_table(["AGENT", "SEEN", "REVISION", "STATE"], rows)
 }
 
-/// Returns a note that lists the agents that can only guess whether their own network works, and
-/// explains how to fix that.
+/// Returns a note about the agents that have no reliable way to test their own network connection,
+/// with advice on how to configure one.
 fn guessing_note(snapshot: &Snapshot) -> String {
     let guessing = snapshot.agents.iter().filter(|agent| agent.is_guessing);
     let names: Vec<&str> = guessing.map(|agent| agent.name.as_str()).collect();

@@ -99,7 +99,7 @@ fn add_location_columns(
     targets: &[TargetStatus<'_>],
     columns: usize,
 ) {
-    // The last column doesn't need a trailing gap.
+    // Add one gap to the available width, because the last column doesn't need one.
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);

@@ -35,7 +35,7 @@ pub const BARS: usize = Series::Hours.size().1;
 const HISTORY_PITCH: usize = 4;
 /// Distance between the bars of single probes, in pixels.
 const PROBE_PITCH: usize = 12;
-/// A history shorter than this would leave more than half of the hourly bars empty.
+/// The history length below which more than half of the hourly uptime bars would be empty.
 const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
@@ -107,7 +107,8 @@ pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
     Some(format!("seen {}", describe_observers(agents, total)))
 }
 
-/// Formats a duration in a single unit, or in hours and minutes between one hour and two days.
+/// Formats a duration in a single unit. Durations between one hour and two days are shown in hours
+/// and minutes.
 pub fn format_elapsed(duration: Duration) -> String {
     let s = duration.as_secs();
     match s {
@@ -197,7 +198,7 @@ impl BarStyle {
         }
     }
 
-    /// Returns the CSS class, for which the page's script also provides a tooltip.
+    /// Returns the bar's CSS class. The page's script also uses it to choose a tooltip.
     fn css_class(self) -> char {
         match self {
             BarStyle::Down => 'd',
@@ -247,7 +248,8 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
         x += width;
     }
 
-    // The dash pattern in the style sheet only fits the spacing of hourly and daily bars.
+    // Override the style sheet's dash pattern for per-probe bars, because it only fits the spacing
+    // of hourly and daily bars.
     let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
     let mut content = String::new();
     for (style, data) in paths {
@@ -290,7 +292,7 @@ impl UptimeSummary {
             sum.since = sum.since.into_iter().chain(part.since).min();
             sum.day.merge(&part.day);
             sum.month.merge(&part.month);
-            // Only the total downtime is needed, and the lists of outages can be long.
+            // Drop the lists of outages, which can be long. Only the total downtime is needed.
             sum.day.outages.clear();
             sum.month.outages.clear();
         }
@@ -392,8 +394,8 @@ impl<'v> Table<'v> {
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
         let strip = if self.has_short_history() {
-            // Prefer an agent that agrees with the target's overall state, because one that
-            // disagrees isn't representative.
+            // Show the probes of an agent that agrees with the target's overall state, if there is
+            // one, because they are the most representative.
             let rows = status.rows.iter().copied().chain(agent_row);
             let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
             probe_strip(row.map_or(&[], |row| &row.recent))
