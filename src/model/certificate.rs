@@ -35,7 +35,7 @@ pub struct Certificate {
 object_fields!(Certificate: until, from, issuer <= TEXT_LEN_MAX, flaw, trust);
 
 words! {
-    /// A reason for a client to reject a certificate, regardless of its issuer.
+    /// A reason for a client to reject a certificate, even if its issuer is trusted.
     pub enum Flaw {
         Expired = "expired",
         NotYet = "not-yet",

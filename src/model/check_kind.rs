@@ -21,15 +21,16 @@ pub enum CheckKind {
     Dns(Box<DnsCheck>),
     /// Connects like `Tcp`, and then sends an HTTP request and follows its redirects.
     Http(Arc<HttpCheck>),
-    /// Waits for an external job to send an HTTP request. The target's address is a placeholder.
+    /// Waits for check-ins (HTTP requests) from an external job. The target's address is a
+    /// placeholder.
     Heartbeat(Heartbeat),
 }
 
 impl CheckKind {
     /// Returns whether every probe opens a TCP connection to the target's address.
     ///
-    /// Only then do the connection rate limits of firewalls apply, and only then does a slow connect
-    /// indicate a lost packet.
+    /// Such probes are subject to firewalls' connection rate limits, and their connect time reveals
+    /// packet loss.
     pub(crate) fn uses_tcp(&self) -> bool {
         match self {
             CheckKind::Tcp | CheckKind::Http(_) => true,
@@ -45,7 +46,7 @@ impl CheckKind {
         }
     }
 
-    /// Returns whether the target is a heartbeat: a job that sends requests to the agent instead of
+    /// Returns whether the target is a heartbeat: a job that checks in with the agent instead of
     /// being probed. A heartbeat has no latency, and its state does not depend on the agent's
     /// uplink.
     pub(crate) fn is_heartbeat(&self) -> bool {

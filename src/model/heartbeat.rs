@@ -1,5 +1,5 @@
-//! The settings of a heartbeat: a target that is not probed, but instead sends periodic HTTP
-//! requests to an agent.
+//! The settings of a heartbeat: a target that is not probed, but instead sends periodic check-ins
+//! (HTTP requests) to an agent.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -17,23 +17,23 @@ const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
 
 /// How often the receiving agent records a heartbeat's state, regardless of the heartbeat's period.
 /// Managers therefore get results at the same rate as for a probed target, and need no special case
-/// to distinguish a silent job from a missing agent.
+/// to distinguish a missed check-in from a disconnected agent.
 pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The start of the path of every heartbeat URL. The secret follows.
 pub(crate) const PATH_PREFIX: &str = "/beat/";
 
-/// The failure text that an agent records for a new heartbeat until its first request arrives or
+/// The failure text that an agent records for a new heartbeat until its first check-in arrives or
 /// becomes overdue. Managers recognise this state by the text, so it must never change.
 pub(crate) const WAITING: &str = "waiting for the first heartbeat";
 
-/// How often a monitored job is expected to request its heartbeat URL, and how its requests are
-/// recognised.
+/// The settings of a heartbeat check: how often the monitored job must check in, and how its
+/// check-ins are recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Heartbeat {
-    /// The expected time between two heartbeat requests.
+    /// The expected time between two check-ins.
     pub(crate) period: Duration,
-    /// How late a heartbeat request may be, or `None` for the default.
+    /// How late a check-in may be, or `None` for the default.
     pub(crate) grace: Option<Duration>,
     /// The hash of the URL's secret. It is only set in the configuration that a manager sends to an
     /// agent.
@@ -45,15 +45,14 @@ impl Heartbeat {
         Heartbeat { period, grace: None, secret_hash: None }
     }
 
-    /// Returns how late a heartbeat may be: the configured value, or else a tenth of the period in
-    /// whole seconds, but at least ten seconds.
+    /// Returns how late a check-in may be. The default is a tenth of the period in whole seconds,
+    /// but at least ten seconds.
     pub(crate) fn effective_grace(&self) -> Duration {
         let tenth = Duration::from_secs(self.period.as_secs() / 10);
         self.grace.unwrap_or(tenth.max(DEFAULT_GRACE_MIN))
     }
 
-    /// Returns the maximum time between two heartbeat requests, after which the heartbeat counts as
-    /// missed.
+    /// Returns the maximum time between two check-ins, after which the heartbeat counts as missed.
     pub(crate) fn time_limit(&self) -> Duration {
         self.period + self.effective_grace()
     }
@@ -67,7 +66,7 @@ impl Heartbeat {
     }
 }
 
-/// Returns whether a failed result only means that a heartbeat has not received its first request
+/// Returns whether a failed result only means that a heartbeat has not received its first check-in
 /// yet.
 pub(crate) fn is_waiting(why: FailureKind, text: &str) -> bool {
     why == FailureKind::Local && text == WAITING
@@ -75,8 +74,8 @@ pub(crate) fn is_waiting(why: FailureKind, text: &str) -> bool {
 
 /// The first 128 bits of the SHA-256 hash of a heartbeat's secret, written as 32 hex digits.
 ///
-/// Agents get only this hash, so their files don't reveal the URL, and the time that it takes to
-/// look up a wrong secret says nothing about the right one.
+/// Agents get only this hash, so their files don't reveal the heartbeat's URL, and lookup timing
+/// leaks nothing about the secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SecretHash([u8; 16]);
 

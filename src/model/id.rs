@@ -43,7 +43,8 @@ hex64! {
 }
 
 fn parse_hex(text: &str) -> Result<u64, String> {
-    // `from_str_radix` alone would also accept a sign, uppercase digits and other lengths.
+    // Require exactly 16 lowercase digits, because `from_str_radix` would also accept a sign,
+    // uppercase digits and other lengths.
     let is_canonical =
         text.len() == 16 && text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
     match u64::from_str_radix(text, 16) {

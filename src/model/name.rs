@@ -61,7 +61,8 @@ impl Hasher for QuickHash {
 #[derive(Debug, Default)]
 pub struct NameInterner(HashSet<Name, BuildHasherDefault<QuickHash>>);
 
-/// Maximum number of interned names. An agent can send any number of distinct names.
+/// Maximum number of interned names. The limit is needed because an agent can send any number of
+/// distinct names.
 const NAMES_SEEN_MAX: usize = 1_000;
 
 impl NameInterner {

@@ -1,8 +1,8 @@
-//! The state of an agent's own path to the internet: whether its LAN or its line (its connection to
-//! the ISP) is down.
+//! The state of an agent's own path to the internet: whether its LAN or its connection to the ISP
+//! is down.
 //!
 //! The agent writes a [`PathState`] into a record whenever the state changes, and includes the
-//! current one in every keepalive. At the start of each run, both are considered up.
+//! current one in every keepalive. When the agent starts, both are considered up.
 
 use super::Wall;
 use crate::base::json::object_fields;
@@ -40,11 +40,11 @@ object_fields!(PathFault: since, evidence);
 pub struct PathState {
     pub lan: Option<PathFault>,
     pub line: Option<PathFault>,
-    /// Whether the agent has no gateway or ISP router that it can ping, and so would have to guess
-    /// the cause if its targets stopped responding.
+    /// Whether the agent has no gateway or ISP router to ping, and so can't confirm the cause if
+    /// its targets stop responding.
     pub guessing: bool,
-    /// Whether this record withdraws the agent's guess that its internet connection was down,
-    /// because a manager overruled the guess.
+    /// Whether this record retracts the agent's unconfirmed conclusion that its internet connection
+    /// was down, because a manager overruled it.
     pub overruled: bool,
 }
 

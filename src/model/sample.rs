@@ -92,7 +92,7 @@ impl Sample {
         self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
     }
 
-    /// Returns whether the target is a heartbeat that has not received its first request yet.
+    /// Returns whether the target is a heartbeat that has not received its first check-in yet.
     pub(crate) fn is_waiting(&self) -> bool {
         self.failure
             .as_ref()

@@ -14,7 +14,8 @@ use crate::base::units::{Family, HostPort};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Target {
     pub name: Name,
-    /// The host and port, before name resolution. Users see `full_address` instead.
+    /// The host and port, before name resolution. For display, use `full_address`, which also shows
+    /// the kind of check.
     pub address: HostPort,
     /// The probe settings, shared among targets with equal settings to save memory.
     pub terms: Arc<ProbeSettings>,
@@ -51,7 +52,8 @@ impl Deref for Target {
     }
 }
 
-/// Interns recently seen probe settings. Most fleets use only a few distinct combinations.
+/// Interns recently seen probe settings. This saves memory, because most fleets use only a few
+/// distinct combinations.
 #[derive(Debug, Default)]
 pub struct SettingsInterner(VecDeque<Arc<ProbeSettings>>);
 
@@ -81,7 +83,8 @@ impl Target {
     }
 }
 
-/// Faster probing after a target's result changes, to confirm the change sooner.
+/// Settings for the extra probes that run after a target's result changes, to confirm the change
+/// sooner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Recheck {
     /// Time between the extra probes. Setting it to zero, or to the target's normal interval,

@@ -37,8 +37,8 @@ pub struct TargetAddress {
 text_fields!(TargetAddress);
 
 impl TargetAddress {
-    /// Returns the address of a target. The address omits any settings of `kind` that have their
-    /// own configuration keys.
+    /// Returns the address of a target. Settings of `kind` that are not part of the address syntax,
+    /// such as the expected DNS answer, are dropped.
     pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
         let mut kind = if kind.uses_tcp() { CheckKind::Tcp } else { kind.clone() };
         match &mut kind {

@@ -12,8 +12,8 @@ words! {
         Down = "down",
         /// An agent or a manager cannot be reached.
         Away = "away",
-        /// The agent's uplink is down, because none of its anchors (targets that should always
-        /// respond) is up.
+        /// The agent's internet connection is considered down, because all of its `anchors`
+        /// (targets that should always respond) are down.
         UplinkDown = "uplink down",
         /// An agent cannot store results or check targets, or has refused its configuration.
         Trouble = "trouble",
@@ -83,8 +83,8 @@ impl TimedCondition {
         self.condition == Condition::Fine
     }
 
-    /// Returns whether the condition differs from the earlier condition `was`. A certificate's
-    /// condition also differs if another expiry warning has become due.
+    /// Returns whether the condition has changed since `was`. A further expiry warning for the same
+    /// certificate counts as a change.
     pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

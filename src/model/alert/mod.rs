@@ -35,7 +35,8 @@ const ALERTMANAGER_REPEAT: Duration = Duration::from_secs(300);
 const PAGERDUTY_EVENTS_MAX: usize = 20;
 
 words! {
-    /// The kinds of event that a receiver can subscribe to, in the order in which they are saved.
+    /// The kinds of event that a receiver can subscribe to. The order of the variants is their
+    /// order in a saved fleet file.
     pub enum EventKind {
         /// A target is down, or flapping.
         Down = "down",
@@ -243,15 +244,15 @@ impl AlertRule {
         matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
-    /// Returns for how long a recovery message is resent. After a restart, Alertmanager forgets its
-    /// alerts but remembers whom it has notified, so a single recovery message could be lost.
+    /// Returns how long to keep resending a recovery message. After a restart, Alertmanager forgets
+    /// its alerts but remembers whom it has notified, so a single recovery message could be lost.
     pub fn ends_repeated_for(&self) -> Duration {
         let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
     }
 
-    /// Returns the maximum number of events per message. PagerDuty needs one request per event, and
-    /// a failed delivery restarts from the first.
+    /// Returns the maximum number of events per message. Only PagerDuty has a limit, because it
+    /// needs one request per event, and a retry repeats all of the requests.
     pub fn events_max(&self) -> usize {
         if self.form() == Some(&PayloadFormat::PagerDuty) {
             PAGERDUTY_EVENTS_MAX
@@ -274,8 +275,8 @@ pub enum Subject {
     Receiver(Name),
     /// The event reports whether an export is disabled because an environment variable is missing.
     Export(Name),
-    /// The event reports whether an agent can check the targets for which no other agent has
-    /// results.
+    /// The event reports whether an agent is able to check the targets that no other agent has
+    /// results for.
     Coverage(Name),
 }
 
@@ -321,8 +322,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// How many milliseconds of the previous condition don't count towards its duration, because
-    /// they were not measured or are excluded from reports.
+    /// The time to subtract from the previous condition's duration, in milliseconds. This is time
+    /// that was not measured or is excluded from reports.
     pub uncounted_ms: u64,
 }
 
@@ -375,7 +376,7 @@ impl Change {
         Change { on: EventKind::Down, subject, was, is, uncounted_ms: 0 }
     }
 
-    /// Returns how long the previous condition lasted, if it was a problem and has ended.
+    /// If this change ends a problem, returns how long the problem lasted.
     pub fn lasted(&self) -> Option<Duration> {
         let previous = self.was.condition;
         if matches!(previous, Condition::Fine | Condition::Gone) || previous == self.is.condition {
@@ -384,8 +385,8 @@ impl Change {
         Some(self.counted())
     }
 
-    /// Returns how long the previous condition lasted, excluding the periods that reports don't
-    /// count.
+    /// Returns how long the previous condition lasted, not counting time that was unmeasured or is
+    /// excluded from reports.
     pub(crate) fn counted(&self) -> Duration {
         let elapsed = self.is.since.since(self.was.since);
         elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))

@@ -6,7 +6,8 @@ use crate::base::json::{Member, quote};
 use crate::base::secret::{HEADERS_MAX, HeaderTemplate};
 
 impl Keys<'_, '_> {
-    /// Visits headers whose values may refer to environment variables.
+    /// Parses or serializes a key that holds HTTP headers, whose values may refer to environment
+    /// variables.
     pub(crate) fn headers(&mut self, name: &'static str, slot: &mut Vec<HeaderTemplate>) {
         let hides_secrets = self.hides_secrets();
         self.key(

@@ -10,7 +10,8 @@ use crate::model::{CheckKind, TargetAddress};
 /// The keys that only a TCP target can have.
 const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
 
-/// Visits the `address` key, which determines both the endpoint and the kind.
+/// Parses or serializes the `address` key, which determines both the endpoint and the kind of
+/// check.
 pub(super) fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind: &mut CheckKind) {
     let mut address = TargetAddress { endpoint: endpoint.clone(), kind: kind.clone() };
     keys.text::<TargetAddress>("address", &mut address, "HOST:PORT in quotes");
@@ -18,7 +19,7 @@ pub(super) fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind
     *kind = address.kind;
 }
 
-/// Visits the `answer` key. The caller must have visited `address` before.
+/// Parses or serializes the `answer` key of a DNS check. The `address` key must be handled first.
 pub(super) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     let mut check = match kind {
         CheckKind::Dns(check) => Some(check),

@@ -78,7 +78,7 @@ pub const ALERTS_MAX: usize = 64;
 
 pub const EXPORTS_MAX: usize = 16;
 const INTERVAL: RangeInclusive<Duration> = INTERVAL_MIN..=INTERVAL_MAX;
-/// Valid timeouts. A separate check compares the timeout with the target's interval.
+/// The range of valid timeouts. A separate check compares the timeout with the target's interval.
 const TIMEOUT: RangeInclusive<Duration> = TIMEOUT_MIN..=INTERVAL_MAX;
 const RETRIES: RangeInclusive<u32> = 0..=RETRIES_MAX;
 const SLOW: RangeInclusive<Duration> = SLOW_MIN..=INTERVAL_MAX;

@@ -25,7 +25,8 @@ use crate::model::alert::{ServerUrl, UrlTemplate};
 /// The `Default` value has placeholders for required keys. Parsing never returns these
 /// placeholders, because it fails if a required key is missing.
 pub trait Entry: Clone + Default {
-    /// Visits each key once, in the order in which keys are serialized.
+    /// Declares the struct's keys by calling one method of `keys` for each, in the order in which
+    /// they are serialized.
     fn keys(&mut self, keys: &mut Keys<'_, '_>);
 
     /// Parses a shorthand form of the object, such as a plain string. Returns `false` if the value
@@ -115,7 +116,8 @@ impl<'v> Keys<'_, 'v> {
         self.hides_secrets
     }
 
-    /// Sets the description of the next key, which is shown in the menu and the reference.
+    /// Sets the description of the next key, which is shown in the interactive menu and the
+    /// reference documentation.
     pub fn describe(&mut self, description: &'static str) {
         self.next_description = description;
     }
@@ -142,8 +144,8 @@ impl<'v> Keys<'_, 'v> {
         }
     }
 
-    /// Visits a key of any type. `read` parses a value and reports its problems, and `write`
-    /// serializes a value as JSON.
+    /// Parses or serializes a key of any type. `read` parses a value and reports its problems, and
+    /// `write` serializes a value as JSON.
     pub fn key<T, S: KeyField<T>>(
         &mut self,
         name: &'static str,
@@ -165,8 +167,8 @@ impl<'v> Keys<'_, 'v> {
         }
     }
 
-    /// Visits a string that is parsed with [`FromStr`]. If the value is not a string, the error
-    /// uses `expected` to describe a valid value.
+    /// Parses or serializes a string key, using [`FromStr`] to parse it. If the value is not a
+    /// string, the error uses `expected` to describe a valid value.
     pub fn text<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
@@ -176,7 +178,7 @@ impl<'v> Keys<'_, 'v> {
         self.key(name, slot, |cx| cx.string(expected, parsed::<T>), quoted_text);
     }
 
-    /// Visits a URL that may contain credentials and variables.
+    /// Parses or serializes a URL that may contain credentials and environment variables.
     pub(crate) fn url<T: ServerUrl>(
         &mut self,
         name: &'static str,
@@ -193,7 +195,7 @@ impl<'v> Keys<'_, 'v> {
         );
     }
 
-    /// Visits a password that may contain variables.
+    /// Parses or serializes a password that may contain environment variables.
     pub(crate) fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
         let hides_secrets = self.hides_secrets;
         self.key(
@@ -206,7 +208,7 @@ impl<'v> Keys<'_, 'v> {
         );
     }
 
-    /// Visits the `comment` key, which is preserved but has no effect.
+    /// Parses or serializes the `comment` key, which is preserved but has no effect.
     pub fn comment(&mut self, slot: &mut Option<String>) {
         self.text::<String>("comment", slot, "text in quotes");
     }
@@ -223,7 +225,7 @@ impl<'v> Keys<'_, 'v> {
         self.text::<String>(name, slot, "a path in quotes");
     }
 
-    /// Visits a string that is validated by `check`.
+    /// Parses or serializes a string key, using `check` to validate it.
     pub fn validated_string(
         &mut self,
         name: &'static str,
@@ -253,7 +255,7 @@ impl<'v> Keys<'_, 'v> {
         );
     }
 
-    /// Visits a duration that is written with a unit, such as `"10s"`.
+    /// Parses or serializes a duration that is written with a unit, such as `"10s"`.
     pub fn duration(
         &mut self,
         name: &'static str,
@@ -269,7 +271,8 @@ impl<'v> Keys<'_, 'v> {
         );
     }
 
-    /// Visits a duration that is written as a number of milliseconds, as in the wire format.
+    /// Parses or serializes a duration that is written as a number of milliseconds, as in the wire
+    /// format.
     pub fn millis(
         &mut self,
         name: &'static str,
@@ -279,7 +282,8 @@ impl<'v> Keys<'_, 'v> {
         self.key(name, slot, |cx| read_millis(cx, range), |value| value.as_millis().to_string());
     }
 
-    /// Visits a list of at most `len_max` strings, each of which is parsed with [`FromStr`].
+    /// Parses or serializes a list of at most `len_max` strings, using [`FromStr`] to parse each
+    /// one.
     pub fn string_list<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
@@ -299,7 +303,7 @@ impl<'v> Keys<'_, 'v> {
         self.key(name, slot, |cx| Some(cx.entry()), to_json_line);
     }
 
-    /// Visits a list of at most `len_max` objects, which are serialized one per line.
+    /// Parses or serializes a list of at most `len_max` objects, which are written one per line.
     pub fn entries<T: Entry>(
         &mut self,
         name: &'static str,
@@ -336,8 +340,8 @@ fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -
 fn read_entries<T: Entry>(cx: &mut ParseContext<'_, '_>, len_max: usize) -> Option<Vec<T>> {
     cx.list(len_max, |item| {
         let entry = item.entry();
-        // A single problem invalidates the whole configuration, so there is no need to store
-        // further entries.
+        // Discard entries once any problem has been reported, because the whole configuration will
+        // be rejected anyway.
         if item.problems.is_empty() { Some(entry) } else { None }
     })
 }
@@ -552,7 +556,8 @@ fn json_interpretations(key: &str, value: &str) -> Vec<String> {
     let words: Vec<_> =
         value.split([',', ' ']).filter(|word| !word.is_empty()).map(quote).collect();
     let mut candidates = vec![value.to_string(), quote(value), format!("[{}]", words.join(","))];
-    // For `slow`, a bare number more likely means milliseconds, so the unit is required.
+    // Treat a bare number as seconds. The `slow` threshold requires a unit instead, because there
+    // users more likely mean milliseconds.
     if key != "slow" {
         if let Ok(seconds) = value.parse::<u32>() {
             candidates.push(quote(&format!("{seconds}s")));

@@ -358,7 +358,7 @@ impl RawStep {
     }
 }
 
-/// Visits a configuration key whose value is either one string or a list of strings.
+/// Parses or serializes a configuration key whose value is either one string or a list of strings.
 fn visit_patterns(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
     keys.key(name, slot, read_patterns, |patterns| write_patterns(patterns));
 }
@@ -404,7 +404,7 @@ pub fn read_script(cx: &mut ParseContext<'_, '_>) -> Option<Script> {
 
 fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<RawStep>> {
     let mut tls_steps = 0;
-    // The limit allows one extra step for starting TLS.
+    // Allow one extra step for starting TLS.
     let steps = cx.list(STEPS_MAX + 1, |cx| {
         let step: RawStep = cx.entry();
         if step.tls.is_some() {
@@ -418,7 +418,8 @@ fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<RawStep>> {
     Some(steps)
 }
 
-/// Visits the `family` and `want` keys.
+/// Parses or serializes the keys `family` (the IP version) and `want` (the expected state of the
+/// port).
 pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) {
     keys.describe("the IP version to connect with");
     keys.text("family", family, "\"any\", \"4\" or \"6\" in quotes");

@@ -34,7 +34,7 @@ words! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StatusPattern {
     Code(u16),
-    /// The first digit of the codes.
+    /// A class of status codes, identified by its first digit.
     Class(u16),
 }
 
@@ -78,7 +78,8 @@ impl fmt::Display for StatusPattern {
     }
 }
 
-/// The options of an HTTP preset that have no equivalent in a script, as written in a fleet file.
+/// The options of an HTTP check that a plain send/expect script can't express, as written in a
+/// fleet file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HttpOptions {
     pub(crate) method: Option<String>,
@@ -147,9 +148,9 @@ impl HttpCheck {
         self.body.is_some() || self.body_absent.is_some() || !self.json.is_empty()
     }
 
-    /// Returns whether the check must reach the final page. For a check that is not strict, the
-    /// site also counts as up if it redirects to a login page or to a location that the agent can't
-    /// reach.
+    /// Returns whether the check must follow redirects to the final page in order to succeed. If
+    /// not, the site also counts as up when it redirects to a login page or to a location that the
+    /// agent can't reach.
     pub(crate) fn is_strict(&self) -> bool {
         !self.status.is_empty() || self.needs_body() || self.has_credentials
     }

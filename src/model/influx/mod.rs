@@ -23,7 +23,8 @@ pub struct ExportRule {
     /// The file with the token for the `Authorization: Token` header, as written in the fleet file.
     pub token_file: Option<String>,
     pub targets: Vec<Pattern>,
-    /// How far back a new export starts. If `None`, it starts with the current results.
+    /// How much past data to send when the export is first set up. If `None`, only new results are
+    /// sent.
     pub since: Option<Duration>,
     pub timeout: Duration,
 }
@@ -51,7 +52,8 @@ impl ExportRule {
         manager_time: impl Fn(Wall) -> Wall,
         identify: impl Fn(&Name, Wall) -> Option<(Name, Option<Name>)>,
     ) -> u64 {
-        // Names need no escaping, because they cannot contain a comma, space, `=` or backslash.
+        // Insert the names without escaping, because they cannot contain a comma, space, `=` or
+        // backslash.
         let tags = |target: &Name, at| {
             let (target, group) = identify(target, manager_time(at))?;
             if !any_matches(&self.targets, (&target, group.as_ref())) {
@@ -62,8 +64,8 @@ impl ExportRule {
         };
         let mut count = 0;
         match &record.body {
-            // A heartbeat that is still waiting for its first request has neither succeeded nor
-            // failed.
+            // Skip a heartbeat that is still waiting for its first check-in, because it has neither
+            // succeeded nor failed.
             Body::Result(sample) if sample.is_waiting() => {}
             Body::Result(sample) => {
                 let Some(tags) = tags(&sample.target, record.at) else { return 0 };

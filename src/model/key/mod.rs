@@ -130,7 +130,7 @@ impl Identity {
         x25519_shared(&self.secret, theirs)
     }
 
-    /// Derives a value from `text` that only the owner of this identity can compute.
+    /// Derives a value from `text`. Only the owner of this identity can compute the value.
     pub fn derive(&self, text: &str) -> [u8; 32] {
         derive_secret(&self.secret, text)
     }

@@ -131,7 +131,8 @@ fn push_label(out: &mut String, value: &str) {
             '\\' => out.push_str("\\\\"),
             '"' => out.push_str("\\\""),
             '\n' => out.push_str("\\n"),
-            // Some parsers treat a carriage return as the end of the line.
+            // Replace other control characters, because some parsers treat a carriage return as the
+            // end of the line.
             char if char.is_control() => out.push('\u{fffd}'),
             char => out.push(char),
         }

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-/// Maximum sequence number. At 1,000 records per second, reaching it takes over 8,000 years. The
-/// sum over thousands of runs still fits in a `u64`.
+/// Maximum sequence number. At 1,000 records per second, reaching it takes over 8,000 years.
+/// Thousands of such numbers can be added without overflowing a `u64`.
 pub const SEQ_MAX: u64 = 1 << 48;
 /// Maximum duration of a probe phase in microseconds: one year. Timeouts are at most a week, but
 /// the host may be suspended during a probe.
@@ -12,7 +12,8 @@ pub const US_MAX: u64 = 366 * 86_400 * 1_000_000;
 /// Maximum number of connection attempts in one probe. This allows for every retry on every address
 /// that fits in a DNS response.
 pub const TRIES_MAX: u64 = 65_535;
-/// Maximum number of skipped probes in one record: 13 years at the shortest interval.
+/// Maximum number of skipped probes in one record. This is enough for 13 years at the shortest
+/// interval.
 pub const SKIPPED_MAX: u64 = u32::MAX as u64;
 /// Maximum number of targets in one summary, which keeps the line well below the length limit.
 pub const SUMMARY_TARGETS_MAX: usize = 100;

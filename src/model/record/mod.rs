@@ -82,8 +82,8 @@ pub enum Body {
     /// Replaces records `first..=seq`, which no longer exist.
     Gap { first: u64, why: GapReason },
     /// Replaces the ordinary successful results `first..=seq` with statistics, to save space. If a
-    /// period needs several summary records, the first ones hold all of the statistics, and the
-    /// remaining ones have an empty `of` list.
+    /// period needs several summary records, all of the statistics go in the first ones, and `of`
+    /// is empty in the rest.
     Summary { first: u64, of: Vec<TargetSummary> },
 }
 
@@ -357,7 +357,7 @@ fn leading_u64(text: &[u8]) -> Option<(u64, &[u8])> {
         number = number.wrapping_mul(10).wrapping_add((digit - b'0').into());
         rest = tail;
     }
-    // Valid numbers have at most 19 digits, and 19 digits cannot overflow a `u64`.
+    // Reject numbers of more than 19 digits, which could have overflowed a `u64`.
     let digits = text.len() - rest.len();
     (1..=19).contains(&digits).then_some((number, rest))
 }

@@ -20,8 +20,8 @@ pub struct TargetSummary {
     pub p95_us: u64,
 }
 
-/// When results are reconstructed from a summary, one in this many gets the 95th percentile as its
-/// latency.
+/// When results are reconstructed from a summary, every Nth result is given the 95th-percentile
+/// latency. This constant is N.
 const P95_EVERY: u64 = 20;
 
 impl TargetSummary {

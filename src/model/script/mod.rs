@@ -15,7 +15,7 @@ use crate::base::keyword::words;
 /// greeting by six seconds to detect spammers (`postscreen_greet_wait`).
 pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(9);
 pub const STEPS_MAX: usize = 32;
-/// Maximum number of expected patterns in a step, and likewise of rejected patterns.
+/// Maximum length of each list of expected or rejected patterns in a script step.
 pub const PATTERNS_MAX: usize = 16;
 /// Maximum length of a pattern or of the data in a `send` step.
 pub const TEXT_BYTES_MAX: usize = 4096;

@@ -1,12 +1,12 @@
-//! Built-in scripts for well-known services.
+//! Presets, which are built-in scripts for well-known services.
 //!
 //! Each preset performs the smallest exchange that proves the service is responding, then ends the
-//! session cleanly. It sends nothing until a reply is complete, because the rest of that reply
-//! would be mistaken for the next one.
+//! session cleanly. It reads each reply completely before sending more, because any unread
+//! remainder would be mistaken for the next reply.
 //!
-//! The manager expands presets into plain steps, so they also work on older agents, as long as they
-//! use no new kind of step. The presets `http` and `https` select a kind of check of their own, and
-//! become steps only for agents that predate it.
+//! The manager expands presets into plain steps, so presets also work on older agents, as long as
+//! they use no new kind of step. The presets `http` and `https` select the HTTP check instead, and
+//! become steps only for agents that don't support it.
 
 use super::{Expect, StartTls, Step};
 use crate::base::units::HostPort;
@@ -24,7 +24,7 @@ pub(crate) const POSTGRES_SSL_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
 pub(crate) const POSTGRES_GSS_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x30";
 /// The protocol version, 3.0, which follows the length of a StartupMessage.
 pub(crate) const POSTGRES_VERSION: &[u8] = b"\0\x03\0\0";
-/// The header of ReadyForQuery.
+/// The header of PostgreSQL's ReadyForQuery message.
 pub(crate) const POSTGRES_READY: &[u8] = b"Z\0\0\0\x05";
 
 /// The name of a built-in script, with its options.
@@ -192,9 +192,9 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         // Accept any of these replies: success, a switch to another authentication method, or an
         // error such as "Access denied".
         anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
-        // The server reports these errors only after the login. A rejected pattern must match from
-        // the first byte, so each pattern starts with the packet length, which assumes an English
-        // error message.
+        // Fail on these errors, which the server reports only after the login. Each pattern must
+        // match from the first byte, so it starts with the packet length. The lengths assume
+        // English error messages.
         reject: patterns(&[
             // 1040: Too many connections
             [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
@@ -209,8 +209,8 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         session: vec![
             send(&mysql_packet(login_number, &mysql_login(user, is_upgraded))),
             Step::Expect(reply),
-            // Send an empty password. Only old agents send this packet; newer ones respond to the
-            // authentication method that the server requests.
+            // Send an empty password. Only old agents run this step; newer ones instead answer
+            // according to the authentication method that the server requests.
             send(&mysql_packet(login_number + 2, &[])),
         ],
     }
@@ -231,8 +231,9 @@ fn postgres(user: Option<&str>, is_upgraded: bool) -> Dialogue {
 fn postgres_encryption_query() -> Vec<Step> {
     let reply = Expect {
         start: patterns(&["G", "N"]),
-        // Servers before version 12 and older connection poolers don't support the request. They
-        // answer with the SQLSTATE for "feature not supported" or "protocol violation".
+        // Also accept the SQLSTATE codes for "feature not supported" and "protocol violation",
+        // which servers before version 12 and older connection poolers send in reply to a
+        // GSSENCRequest.
         anywhere: patterns(&["C0A000\0", "C08P01\0"]),
         reject: patterns(&["Ecould not fork"]),
     };
@@ -246,10 +247,10 @@ fn postgres_login(user: &str) -> Vec<Step> {
     let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;
     let startup = [&len.to_be_bytes(), POSTGRES_VERSION, parameters.as_bytes()].concat();
 
-    // Receiving AuthenticationOk is not enough, because PostgreSQL can still reject the user
+    // Don't treat AuthenticationOk as success, because PostgreSQL can still reject the user
     // afterwards if only reserved connection slots are free.
     let reply = Expect {
-        // A request for a plain password, an MD5 hash, GSSAPI or SSPI.
+        // Accept a request for a plain password, an MD5 hash, GSSAPI or SSPI.
         start: patterns(&[
             "R\0\0\0\x08\0\0\0\x03",
             "R\0\0\0\x0c\0\0\0\x05",
@@ -258,10 +259,11 @@ fn postgres_login(user: &str) -> Vec<Step> {
         ]),
         anywhere: patterns(&[
             POSTGRES_READY,
-            // A request for SASL, whose length depends on the mechanisms.
+            // Accept a request for SASL. The pattern omits the message length, which varies with
+            // the mechanisms offered.
             b"\0\0\0\x0a",
-            // The server works, but refuses this account, has no such database, or denies access to
-            // it.
+            // Accept errors which show that the server is working: the login was refused, or the
+            // database is missing or inaccessible.
             b"\0C28000\0",
             b"\0C28P01\0",
             b"\0C3D000\0",
@@ -282,7 +284,7 @@ fn http(preset: &Preset, address: &HostPort) -> Vec<Step> {
         "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: tcpmon\r\nAccept: */*\r\nConnection: close\r\n\r\n"
     );
 
-    // Some servers end the status line right after the code, so no space is expected there.
+    // Don't expect a space after the status code, because some servers end the status line there.
     let statuses =
         if preset.status.is_empty() { &StatusPattern::DEFAULT } else { &preset.status[..] };
     let mut status_lines = Vec::new();

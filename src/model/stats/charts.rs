@@ -202,8 +202,8 @@ fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
 struct Latencies {
     /// The medians of completed bars. The newest bar's median is computed from `sample` on demand.
     medians: Bars<1>,
-    /// A sample of the newest bar's latencies, in which one in every `2^halved` is kept. When the
-    /// array fills up, half of it is discarded.
+    /// A sample of the newest bar's latencies, which keeps one in every `2^halved`. When the array
+    /// fills up, every other entry is discarded.
     sample: [u16; SAMPLE_MAX],
     len: u8,
     halved: u8,
@@ -221,7 +221,8 @@ impl Latencies {
             self.seen = 0;
         }
         self.seen += 1;
-        // A late result does not update the median of a completed bar.
+        // Skip a late result whose bar is already complete, and any result that sampling leaves
+        // out.
         if number < self.medians.number || self.seen % (1 << self.halved) != 0 {
             return;
         }
@@ -248,7 +249,7 @@ impl ResultAccumulator for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
         let lost = u32::from(answered_us.is_none());
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
-            // Most results in a long history are too old for the charts that cover a short period.
+            // Skip results that are too old for this chart, as most results in a long history are.
             if series.covers(at, now) {
                 bars.update(series, at, |bar| *bar = [bar[0] + 1, bar[1] + lost]);
             }

@@ -32,7 +32,8 @@ pub struct Histogram {
     max_us: u64,
 }
 
-/// Returns the number of the bucket that contains a latency. It also serves as a compact encoding.
+/// Returns the number of the bucket that contains a latency. The number also serves as a compact
+/// encoding of the latency.
 pub fn bucket_of(us: u64) -> u16 {
     let top = u64::BITS - 1 - (us | 1).leading_zeros();
     let shift = top.saturating_sub(SUB_BITS);

@@ -69,8 +69,8 @@ impl<T: ServerUrl> FromStr for Endpoint<T> {
         let (url, credentials) = Credentials::take_from(text);
         match url.parse() {
             Ok(url) => Ok(Endpoint { url, credentials }),
-            // An unescaped delimiter in the credentials made the URL's authority end before the
-            // `@`.
+            // Add a hint on escaping passwords. A leftover `@` suggests that an unescaped delimiter
+            // cut the URL's credentials short.
             Err(expected) if url.contains("://") && url.contains('@') => {
                 Err(format!("{expected}; in a password, write / as %2F, ? as %3F and # as %23"))
             }
@@ -122,7 +122,7 @@ impl<T: ServerUrl> UrlTemplate<T> {
         self.template.source()
     }
 
-    /// Returns the text as it was written, except for a literal password.
+    /// Returns the URL as it was written, but with any literal password redacted.
     pub(crate) fn without_password(&self) -> String {
         let Some(url) = split_user_info(self.source()) else {
             return self.source().to_string();
@@ -162,8 +162,8 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
-        // Literal text that directly follows a variable may be part of the path, because the
-        // variable may contain the slash.
+        // Stop after the last variable. Its value may contain a slash, in which case the text that
+        // follows is part of the path.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
         url[..end].to_string()
     }

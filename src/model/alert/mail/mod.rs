@@ -15,7 +15,7 @@ pub(crate) const RECIPIENTS_MAX: usize = 100;
 const ADDRESS_BYTES_MAX: usize = 254;
 const DISPLAY_NAME_BYTES_MAX: usize = 200;
 
-/// The ports for submitting mail (RFC 8314, section 3.3).
+/// The standard port for submitting mail with STARTTLS (RFC 8314, section 3.3).
 const STARTTLS_PORT: u16 = 587;
 const IMPLICIT_TLS_PORT: u16 = 465;
 
@@ -34,8 +34,8 @@ pub struct MailSettings {
 }
 
 impl MailSettings {
-    /// Checks that the URL's `credentials` and the password settings together specify either
-    /// exactly one complete login or no login at all.
+    /// Checks that the login is either absent, or consists of a user name and exactly one password.
+    /// `credentials` are the ones in the server's URL.
     pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
         let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());
         let in_url = credentials.is_some_and(|login| !login.password.expose().is_empty());

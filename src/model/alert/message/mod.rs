@@ -31,12 +31,13 @@ const KINDS: [(&str, Constructor); 8] = [
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
     ("export", Subject::Export),
-    // A `coverage` event also has an `agent` key, so `coverage` must be tried first.
+    // Try `coverage` before `agent`, because a `coverage` event has both keys.
     ("coverage", Subject::Coverage),
     ("agent", Subject::Agent),
 ];
 
-/// Serializes what an event is about (its subject) as a single key in the event's JSON object.
+/// Serializes the subject of an event, such as a target or agent, as one member of the event's JSON
+/// object.
 impl Field for Subject {
     fn read(value: &Value<'_>) -> Result<Subject, String> {
         let found = KINDS.iter().find(|(key, _)| value.get(key).is_some());
@@ -130,7 +131,8 @@ impl Field for Notification {
     }
 }
 
-/// Reads a condition as written by [`Condition::display_name`], which has several synonyms for `fine`.
+/// Parses a condition that was written by [`Condition::display_name`]. Any unknown name is read as
+/// `Fine`, which has several display names.
 fn read_condition(event: &Value<'_>, key: &str) -> Result<Condition, String> {
     let word: String = event.field(key)?;
     Ok(Condition::from_word(&word).unwrap_or(Condition::Fine))

@@ -1,10 +1,10 @@
 //! The features that only some releases of the agent support.
 //!
 //! An agent rejects a whole configuration if it does not understand one of its targets. It
-//! therefore lists its capabilities in its hello, and the manager adapts the configuration: a
-//! target that needs a missing capability is downgraded if possible, and withheld otherwise.
+//! therefore lists its capabilities in its hello message, and the manager adapts the configuration:
+//! a target that needs a missing capability is downgraded if possible, and withheld otherwise.
 //!
-//! To add a capability, add a row to [`CAPABILITIES`].
+//! To add a capability, add an entry to [`CAPABILITIES`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,14 +102,14 @@ impl Default for Capabilities {
 }
 
 impl Capabilities {
-    /// Returns the capabilities of an agent that is too old to list them. They are inferred from
-    /// the `verifies` flag in the agent's status.
+    /// Returns the capabilities of an agent that is too old to list them. `verifies` is whether the
+    /// agent reports that it can verify certificate chains.
     pub(crate) fn of_older_agent(verifies: bool) -> Capabilities {
         Capabilities(if verifies { vec![TRUSTED_CERT] } else { Vec::new() })
     }
 
     /// Adapts `targets` to the features that this agent supports. Returns the adapted targets, and
-    /// the ways in which they can't be checked as configured.
+    /// a record of which ones were downgraded or left out.
     pub(crate) fn adapt(&self, targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
         let missing: Vec<&Capability> =
             CAPABILITIES.iter().filter(|capability| !self.0.contains(&capability.word)).collect();
@@ -159,7 +159,7 @@ fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Targ
     (adapted.into(), limitations)
 }
 
-/// The way in which an agent can't check a target as configured.
+/// How a target is affected when its agent lacks a feature that the target needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Limitation {
     Withheld,

@@ -35,8 +35,9 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
-    /// Whether this is a built-in agent that was added implicitly. Such an agent only handles
-    /// heartbeats and targets with credentials, which must not be sent to all agents.
+    /// Whether this is the built-in agent, added automatically although the fleet file doesn't
+    /// enable it. By default it then handles only heartbeats and targets with credentials, which
+    /// must not be sent to all agents.
     pub(crate) is_implied: bool,
 }
 
@@ -86,7 +87,7 @@ impl Entry for FleetAgent {
         keys.describe("the agent's name");
         keys.name(&mut self.name);
 
-        // The fleet file stores the `contact` field as two separate keys.
+        // Split the `contact` field into the fleet file's `address` and `dials_in` keys.
         let mut address = match &self.contact {
             Contact::Dial(address) => Some(address.clone()),
             Contact::DialsIn | Contact::BuiltIn => None,
@@ -110,8 +111,8 @@ impl Entry for FleetAgent {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        // The built-in agent needs no connection settings. It is only listed to set its `anchors`,
-        // the targets that show whether its uplink works.
+        // Skip the checks of connection settings for the built-in agent, which needs none. The
+        // fleet file lists that agent only to set its `anchors` key.
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }

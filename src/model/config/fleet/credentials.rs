@@ -26,8 +26,8 @@ impl FleetTarget {
     }
 }
 
-/// Reports targets whose credentials are meant only for the built-in agent, but would be sent to a
-/// remote agent that has the same name.
+/// Reports targets whose credentials are meant for the built-in agent, but would be sent to a
+/// remote agent that uses the built-in agent's name.
 pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
     if !fleet.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && !agent.is_built_in()) {
         return;

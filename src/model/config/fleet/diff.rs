@@ -53,7 +53,8 @@ impl Fleet {
         lines
     }
 
-    /// Returns all entries of this fleet, except for targets that are identical in `other`.
+    /// Returns the settings of this fleet's targets, agents and other entries, omitting targets
+    /// that are identical in `other`.
     fn entries_to_compare(&self, other: &Fleet) -> Entries {
         let mut entries = Entries::new();
         let other_targets: HashMap<_, _> =

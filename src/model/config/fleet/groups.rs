@@ -58,17 +58,18 @@ pub struct Selection {
     targets: Option<HashSet<Name>>,
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
-    /// The only agents that may be shown. This is set if the selection consists of groups that have
-    /// their own agents. Unlike `excluded_agents`, it also hides agents that have since been
+    /// If set, only these agents may be shown. It is set when the selection consists of groups that
+    /// have their own agents. Unlike `excluded_agents`, it also hides agents that have since been
     /// removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
-    /// The patterns from which the selection was built. They are kept in order to select past data
-    /// too. The list is empty if the whole fleet is selected.
+    /// The patterns from which the selection was built, which are also needed to select past data.
+    /// The list is empty if the whole fleet is selected.
     patterns: Vec<Pattern>,
 }
 
 impl Selection {
-    /// Selects the periods in which targets belonged to `group`, for queries about the past.
+    /// Creates a selection for history queries, which covers each target for the time that it
+    /// belonged to `group`.
     pub(crate) fn of_group(group: &Name) -> Selection {
         let pattern =
             format!("{GROUP}{group}").parse().expect("a group's name makes a valid pattern");
@@ -126,19 +127,20 @@ impl Selection {
                 && (is_target(&name) || self.excluded_agents.contains(&name));
             is_hidden.then_some("others")
         });
-        // Collapse repeated occurrences of "others". Each pass halves the number of consecutive
-        // occurrences.
+        // Collapse each list of redacted names into a single "others". Each pass halves the length
+        // of such a list.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
 
-/// The fallback agents for a target that requires an explicit list of agents but has none.
+/// A list of only the built-in agent. It is the default for heartbeats and targets with
+/// credentials, which must not be sent to all agents.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {
-    /// Returns whether the target must be restricted to explicitly listed agents. This applies to
-    /// heartbeats, which only one agent can receive, and to targets with credentials, which must
-    /// not be stored at every site.
+    /// Returns whether the target must not be sent to all agents by default. This applies to
+    /// heartbeats, whose check-ins go to only one agent, and to targets with credentials, which
+    /// must not be stored at every site.
     fn needs_named_agents(&self) -> bool {
         self.kind.is_heartbeat() || self.has_credentials()
     }
@@ -223,7 +225,8 @@ impl Fleet {
         }
     }
 
-    /// Copies each group's agents to its targets, for use by those without their own `agents`.
+    /// Copies each group's list of agents to the group's targets, as the default for targets that
+    /// list no agents.
     pub(super) fn inherit_group_agents(&mut self) {
         for target in &mut self.targets {
             let group = self.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
@@ -261,8 +264,8 @@ impl Fleet {
 
     /// Removes the groups that match `patterns`, and returns the names of everything removed.
     ///
-    /// Their agents are removed too, unless they are in another group or still needed. So are
-    /// alerts, exports and maintenance windows that referred to nothing but these patterns.
+    /// Their agents are removed too, unless they are in another group or still needed. Alerts,
+    /// exports and maintenance windows are removed if `patterns` were their only target patterns.
     pub fn remove_groups(&mut self, patterns: &[Pattern]) -> Vec<Name> {
         let (removed_groups, remaining): (Vec<_>, Vec<_>) = std::mem::take(&mut self.groups)
             .into_iter()

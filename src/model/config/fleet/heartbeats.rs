@@ -1,5 +1,5 @@
-//! The handling of heartbeats in a fleet file: their keys, their fixed rules, and the requirement
-//! that exactly one process receives each heartbeat.
+//! Heartbeat targets in a fleet file: their configuration keys, their fixed settings, and the rule
+//! that each is assigned to exactly one agent.
 
 use super::{BUILT_IN, Fleet, FleetTarget, Settings};
 use crate::model::CheckKind;
@@ -24,7 +24,8 @@ impl FleetTarget {
         }
     }
 
-    /// Visits the `heartbeat` key, which takes the place of `address`.
+    /// Parses or serializes the `heartbeat` key, which holds the check-in period and takes the
+    /// place of `address`.
     pub(super) fn visit_period_key(&mut self, keys: &mut Keys<'_, '_>) {
         let placeholder = Heartbeat::new(*PERIOD.start());
         let mut heartbeat = self.kind.heartbeat().copied().unwrap_or(placeholder);
@@ -35,14 +36,14 @@ impl FleetTarget {
     }
 }
 
-/// Visits the `grace` key.
+/// Parses or serializes the `grace` key, which sets how late a check-in may be.
 pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat) {
     keys.describe("how late a call may be; by default a tenth of the period, and at least 10 s");
     keys.duration("grace", &mut heartbeat.grace, GRACE);
 }
 
-/// Reports heartbeats that are not assigned to exactly one agent, or that are listed in an agent's
-/// `anchors`.
+/// Reports heartbeats that are not assigned to exactly one agent, or that an agent uses to test its
+/// uplink (in its `anchors` list).
 pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
     for (index, target) in fleet.targets.iter().enumerate() {
         if !target.kind.is_heartbeat() {

@@ -184,8 +184,8 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
         let found = parse_row(&row, header);
         previous_row = row;
 
-        // Ignore an unparsable line if it is probably prose around a table, or a header in a
-        // language that we don't recognize.
+        // Ignore an unparsable line that is probably just prose around a table, or a header in an
+        // unrecognized language.
         let is_unparsable =
             found.iter().any(|row| matches!(row.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
@@ -269,7 +269,7 @@ fn prometheus_targets(text: &str) -> Vec<&str> {
         let list = list.trim_start();
         let list = list.strip_prefix('[').unwrap_or(list);
         for word in list.split([',', ' ', '\n']) {
-            // The list ends where the next object or key begins.
+            // Stop at the next object or key, which ends the list of targets.
             if word.contains('{') || word.ends_with(':') {
                 break;
             }
@@ -313,8 +313,8 @@ fn is_header(line: &str) -> bool {
     let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
     let recognized =
         cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
-    // Words separated by single spaces could be a sentence, so in that case every word must be a
-    // known column name.
+    // If the words are separated by single spaces, require all of them to be known column names,
+    // because the line could be a sentence.
     let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
     is_tabular && recognized > 1
 }
@@ -328,13 +328,13 @@ fn is_divider(line: &str) -> bool {
 
 /// Guesses the character that separates the cells of `line`, falling back to a space.
 fn detect_separator(line: &str) -> char {
-    // A URL can contain separator characters, so only the text before it is examined.
+    // Examine only the text before any URL, because a URL can contain separator characters.
     let end = match line.find("://") {
         Some(offset) if line.starts_with(|c: char| c.is_ascii_alphabetic()) => offset,
         _ => line.len(),
     };
     let text = line[..end].trim_matches([' ', '\t', '\u{200b}']);
-    // A line that was copied from a list may end with a stray separator.
+    // Ignore a trailing separator, which is often left over from copying an item out of a list.
     let text = text.strip_suffix([',', ';']).unwrap_or(text);
     ['|', ';', '\t', ',']
         .into_iter()
@@ -366,7 +366,7 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
 
 /// Parses one line, using the column names in `header` unless that is empty.
 fn parse_row(line: &str, header: &str) -> Vec<Service> {
-    // A line may simply list several addresses, separated by spaces.
+    // If the line is just several addresses separated by spaces, parse each one on its own.
     let words: Vec<&str> = line.split_whitespace().collect();
     if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
         return words.into_iter().flat_map(|word| parse_row(word, "")).collect();
@@ -435,7 +435,8 @@ fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
 /// Splits a free-form line into its leading name, which may be empty, and the rest.
 fn split_name(line: &str) -> (&str, &str) {
     if let Some((name, rest)) = line.split_once('=').or_else(|| line.split_once(": ")) {
-        // A colon before the `=` suggests that the `=` is part of a URL.
+        // Don't split the line if the name would contain a colon, because the separator is then
+        // probably part of a URL.
         if !name.contains(':') {
             return (name, rest);
         }
@@ -488,7 +489,8 @@ fn find_address(text: &str) -> Option<&str> {
         let url = word.trim_matches(['(', ')', '<', '>', '`']);
         let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
 
-        // Neither a network (`10.0.0.0/24`) nor a list (`10.0.0.1/.2`) is a single host.
+        // Accept an IP address only if it is a single host, not a network (`10.0.0.0/24`) or a list
+        // (`10.0.0.1/.2`).
         let (ip, suffix) = word.split_once('/').unwrap_or((word, ""));
         let is_network = !suffix.is_empty() && ip.ends_with(".0");
         if !is_network && !suffix.starts_with('.') && ip.parse::<IpAddr>().is_ok() {
@@ -578,7 +580,8 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
 
 /// Combines a host and a port into something that can be probed.
 fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
-    // A non-TCP address specifies its own protocol, regardless of other words in the row.
+    // Use a non-TCP address such as `ping://HOST` as it is, ignoring any protocol mentioned
+    // elsewhere in the row.
     if let Ok((address, exchange)) = parse_address(host) {
         if port.number.is_empty() && !address.kind.uses_tcp() {
             return Ok((address, exchange));
@@ -654,7 +657,8 @@ fn choose_host_cell<'c, 'a>(
             Some(_) => full_address = full_address.or(Some(cell)),
             None => {}
         }
-        // The last host name wins, because a label such as `Server` tends to precede the address.
+        // Prefer the last cell that looks like a host name, because a word such as `Server` often
+        // precedes the real host.
         if cell.title_matches(HOST_TITLES) && is_host_name(cell.text) {
             host_name = Some(cell);
         }
@@ -696,7 +700,7 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         let label = words.join(" ").trim_end_matches(['=', ':']).to_string();
 
         if cell.title_matches(NAME_TITLES) {
-            // In a name column, even a number or an address is a name.
+            // In a name column, accept even a number or an address as the name.
             if !label.is_empty() {
                 names.push(label);
             } else if !cell.text.is_empty() {
@@ -723,7 +727,8 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
     let mut ports = Vec::<ListedPort>::new();
     let mut in_parentheses = false;
     for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(trim_markup) {
-        // A remark in parentheses after a port can specify a protocol, but not another port.
+        // Ignore numbers in a parenthesized remark after a port. Such a remark can only specify a
+        // protocol.
         if word.starts_with('(') && !ports.is_empty() {
             in_parentheses = true;
         }

@@ -82,7 +82,7 @@ fn read_time(cx: &mut ParseContext<'_, '_>, is_local: bool) -> Option<Wall> {
         if !is_local {
             return parse_utc(text);
         }
-        // A date without a time of day takes no suffix.
+        // Append `Z` so that the UTC parser accepts the time, unless the text is only a date.
         let suffix = if text.len() > "YYYY-MM-DD".len() { "Z" } else { "" };
         parse_utc(&format!("{text}{suffix}"))
             .map_err(|_| "expected a local time such as \"2026-12-01T22:00\"".to_string())

@@ -138,12 +138,14 @@ pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
 }
 
 impl Fleet {
-    /// Visits the `agents` and `local` keys, which together determine [`Fleet::agents`].
+    /// Parses or serializes the `agents` and `local` keys, which together determine
+    /// [`Fleet::agents`].
     ///
     /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
     /// only written to the list if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        // For serialization, split the `agents` field into the `agents` and `local` keys.
+        // Convert the `agents` field to the values of the `agents` and `local` keys, in case the
+        // fleet is being serialized.
         self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
@@ -159,7 +161,8 @@ impl Fleet {
         keys.describe("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
 
-        // For parsing, rebuild the `agents` field from the `agents` and `local` keys.
+        // Rebuild the `agents` field from the `agents` and `local` keys, in case they were just
+        // parsed.
         let wants_built_in = local.unwrap_or(listed.is_none());
         self.agents = listed.unwrap_or_default();
         if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
@@ -173,7 +176,8 @@ impl Fleet {
         let mut members = Vec::new();
         for (name, json) in non_default_members(std::iter::once(self.clone())).flatten() {
             let label = format!("  {:<11} ", format!("\"{name}\":"));
-            // Newlines inside strings are escaped, so every raw newline separates two list items.
+            // Indent after every newline. This can't alter a string value, because newlines inside
+            // strings are escaped.
             let indented_newline = format!("\n{:1$}", "", label.len() + 2);
             members.push(label + &json.replace('\n', &indented_newline));
         }
@@ -265,7 +269,7 @@ impl Fleet {
             kind: target.kind.clone(),
             interval,
             timeout: TIMEOUT_DEFAULT,
-            // Retrying is pointless for a port that is expected to be closed.
+            // Don't retry a port that is expected to be closed.
             retries: match target.want {
                 Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
                 Want::Refused | Want::Closed => 0,

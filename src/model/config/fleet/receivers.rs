@@ -29,7 +29,7 @@ const PROXY_DESCRIPTION: &str = "the HTTP proxy to connect through: `http://HOST
 /// The keys that have no meaning without `smtp`.
 const MAIL_KEYS: [&str; 5] = ["password", "password_file", "from", "to", "cert"];
 
-/// A [`DeliveryMethod`] as the separate keys of the fleet file.
+/// The fleet file's keys that together specify a [`DeliveryMethod`].
 #[derive(Default)]
 struct MethodKeys {
     run: Option<Vec<String>>,
@@ -241,7 +241,8 @@ fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
         object.problem("give only one of \"password\" and \"password_file\"");
         return;
     }
-    // A password that could not be read has already been reported.
+    // If the password is invalid, skip the login check, because that error has already been
+    // reported.
     let is_password_invalid = mail.password.is_none() && object.value.get("password").is_some();
     let Some(endpoint) = mail.server.literal().filter(|_| !is_password_invalid) else { return };
     if let Err(message) = mail.check_login(endpoint.credentials.as_ref()) {
@@ -252,8 +253,8 @@ fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
 /// Detects Windows paths whose backslashes were not escaped. JSON decodes the `\t` and `\n` in
 /// `C:\tools\notify.exe` as control characters.
 ///
-/// Any control character in the program's path counts. Arguments may legitimately contain them, so
-/// there it only counts directly after a drive letter.
+/// Any control character in the program's path indicates this mistake. Arguments may legitimately
+/// contain control characters, so they are only checked directly after a drive letter.
 fn has_unescaped_backslash(command: &[String]) -> bool {
     if command.first().is_some_and(|program| program.contains(char::is_control)) {
         return true;

@@ -21,7 +21,8 @@ const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
 pub(super) fn rules(settings: Settings, want: Want) -> Rules {
     let defaults = Rules::default();
     Rules {
-        // Response time is meaningless for a port that is expected to be closed.
+        // Disable the `slow` threshold for a port that is expected to be closed, because its
+        // response time is meaningless.
         slow: match want {
             Want::Open => settings.slow.or(defaults.slow),
             Want::Refused | Want::Closed => None,
@@ -77,7 +78,7 @@ impl Fleet {
         Recheck { after, times: rules.down_after.max(rules.up_after) - 1 }
     }
 
-    /// Returns how much earlier history is needed to determine every target's state at a given time.
+    /// Returns how far back results must be read to determine every target's state at a given time.
     pub fn lookback(&self) -> Duration {
         lookback(self.targets.iter().map(|target| self.rules_of(target)))
     }

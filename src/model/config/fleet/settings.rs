@@ -14,7 +14,7 @@ use crate::model::config::{
 use crate::model::maintenance::Pattern;
 
 /// Settings that can appear both in `defaults` and in a target. A field is `None` if its key is
-/// absent. The fields are described where their keys are declared, below.
+/// absent. Each field is described in the method that parses its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Settings {
     pub interval: Option<Duration>,
@@ -30,7 +30,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Visits the keys that control how a target is probed.
+    /// Parses or serializes the keys that control how a target is probed.
     pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("time between probes");
         keys.duration("interval", &mut self.interval, INTERVAL);
@@ -40,7 +40,7 @@ impl Settings {
         keys.number("retries", &mut self.retries, RETRIES);
     }
 
-    /// Visits the keys that control how results determine a target's state.
+    /// Parses or serializes the keys that control how results determine a target's state.
     pub(super) fn visit_rule_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("the latency above which a response is slow");
         keys.duration("slow", &mut self.slow, SLOW);

@@ -47,7 +47,7 @@ const SCHEMES: &[Scheme] = &[
     Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
 ];
 
-/// Additional URL schemes that select a kind of check.
+/// The URL schemes that name a kind of check or a transport, rather than an application protocol.
 const CHECK_SCHEMES: [&str; 5] = ["tcp", "tls", "ping", "icmp", "dns"];
 /// Schemes of real protocols that resemble a supported scheme, and must not be reported as
 /// misspellings.
@@ -88,7 +88,8 @@ fn sorted_bytes(text: &str) -> Vec<u8> {
 struct SchemeDefaults {
     preset: Option<&'static str>,
     port: Option<u16>,
-    /// Whether to wrap the connection in TLS. The `https` preset does that by itself.
+    /// Whether to wrap the connection in TLS. This is not needed for `https`, whose built-in script
+    /// starts TLS itself.
     uses_tls: bool,
 }
 
@@ -114,7 +115,8 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     let Some((scheme, rest)) = text.split_once("://") else {
         return Ok((text.parse()?, Exchange::default()));
     };
-    // These separators are legal in a URL, so they only count if another address follows.
+    // Reject a list of targets. Commas, semicolons and pipes are legal in a URL, so treat them as
+    // separators only if another address follows.
     let mut later_parts = rest.split([',', ';', '|']).skip(1);
     if later_parts.any(|part| part.contains("://") || part.parse::<HostPort>().is_ok()) {
         return Err("expected one target, not several".to_string());
@@ -132,7 +134,7 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
 /// Parses a host and a port that are given separately. If `host` is itself `HOST:PORT` or a URL,
 /// the two ports must agree.
 pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exchange), String> {
-    // Spreadsheets may export the number 443 as `443.0`.
+    // Ignore a trailing `.0`, because spreadsheets may export the number 443 as `443.0`.
     let Ok(port @ 1..) = port.trim_end_matches(".0").parse::<u16>() else {
         return Err(format!("expected a port from 1 to 65535, not {port}"));
     };
@@ -157,7 +159,8 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(authority_end);
     let (user_info, host) = authority.rsplit_once('@').unwrap_or(("", authority));
-    // If a password contains both `@` and a delimiter, part of it would be taken for the host.
+    // Reject a password that contains both an unescaped `@` and a `?` or `#`, because part of it
+    // would be mistaken for the host.
     let is_password_cut = user_info.contains(':') && !path.starts_with('/') && path.contains('@');
     if is_password_cut {
         return Err(UNENCODED_PASSWORD.to_string());
@@ -165,7 +168,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let path = path.split('#').next().unwrap_or_default();
     let defaults = scheme_defaults(scheme);
 
-    // Colons inside the brackets of an IPv6 address do not introduce a port.
+    // Look for a port only after the closing bracket, because an IPv6 address contains colons too.
     let after_brackets = host.rsplit_once(']').map_or(host, |(_, after)| after);
     let host_and_port = if after_brackets.contains(':') {
         host.to_string()
@@ -219,7 +222,7 @@ fn protect_password(word: &str) -> Option<String> {
     const SEPARATORS: [char; 3] = [',', ';', '|'];
     let url = split_user_info(word)?;
     let (user, password) = url.user_info.split_once(':')?;
-    // A row such as `https://host:8443,admin@example.org` has no password.
+    // Don't mistake a port for a password in a row such as `https://host:8443,admin@example.org`.
     let is_port = password.split(SEPARATORS).next()?.trim_matches('"').parse::<u16>().is_ok();
     if user.contains(SEPARATORS) || is_port {
         return None;
@@ -227,7 +230,8 @@ fn protect_password(word: &str) -> Option<String> {
 
     let mut protected = format!("{}{user}:", url.before);
     for character in password.chars() {
-        // Existing escapes and references to variables must keep their meaning.
+        // Leave these characters unencoded, to preserve existing percent escapes and `${VAR}`
+        // references.
         if "%${}".contains(character) {
             protected.push(character);
         } else {

@@ -16,7 +16,7 @@ use crate::model::{CheckKind, Name, TargetAddress, Want};
 pub struct FleetTarget {
     pub comment: Option<String>,
     pub name: Name,
-    /// The host and port. Users see `full_address` instead.
+    /// The host and port. For display, use `full_address`, which also shows the kind of check.
     pub address: HostPort,
     /// The kind of check that the address selects.
     pub kind: CheckKind,
@@ -29,8 +29,8 @@ pub struct FleetTarget {
     /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
     /// group, or the group has no agents.
     pub group_agents: Option<Vec<Name>>,
-    /// Whether the built-in agent is left out when this target is assigned to all agents, because
-    /// the fleet file does not enable that agent.
+    /// Whether to exclude the built-in agent when this target is assigned to all agents. This is
+    /// set if the fleet file does not enable that agent.
     pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
@@ -60,8 +60,8 @@ impl FleetTarget {
         let Some(suffix) = self.name.as_str().strip_prefix(&default_name) else {
             return false;
         };
-        // If several DNS targets query the same name server, their default names get a numeric
-        // suffix.
+        // Also accept a numeric suffix, which is added to the default names of DNS targets that
+        // query the same name server.
         let is_numbered =
             suffix.strip_prefix('-').is_some_and(|number| number.parse::<u32>().is_ok());
         suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))
@@ -119,8 +119,8 @@ impl Entry for FleetTarget {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.kind.is_heartbeat() {
-            // Skip the checks below for a heartbeat, because the keys that they examine have
-            // already been reported as unknown.
+            // Skip the remaining validation for a heartbeat, because it only concerns keys that a
+            // heartbeat can't have. Any such keys have already been reported as unknown.
             return;
         }
         check_port(&self.address, self.family, self.want, object);

@@ -1,6 +1,6 @@
-//! The JSON forms of an HTTP check: the options of a preset in a fleet file, and the `http` object
-//! that agents receive. This module also converts the first form to the second, and the second to a
-//! script for older agents.
+//! The JSON forms of an HTTP check. A fleet file states the check as options of a preset (a
+//! built-in script), and agents receive it as an `http` object. This module also converts a preset
+//! to such an object, and the object to a script for older agents.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ const STATUSES_MAX: usize = 32;
 const JSON_FIELDS_MAX: usize = 32;
 const JSON_PATH_BYTES_MAX: usize = 256;
 
-/// Visits the keys of a preset that are listed in [`HTTP_KEYS`], except for `password`.
+/// Parses or serializes the keys listed in [`HTTP_KEYS`], except for `password`.
 pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let HttpOptions { method, headers, request_body, body_absent, json, redirects, .. } =
         &mut preset.http;
@@ -54,10 +54,10 @@ pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     redirects_key(keys, redirects);
 }
 
-/// Visits the `user` and `password` keys. Error messages never quote their values.
+/// Parses or serializes the `user` and `password` keys. Error messages never quote their values.
 pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let hides_secrets = keys.hides_secrets();
-    // Without a password, the user name may be a token.
+    // Redact an HTTP user name that has no password, because it may be a token.
     let hides_user = hides_secrets && preset.is_http() && preset.http.password.is_none();
     keys.key(
         "user",
@@ -91,7 +91,8 @@ fn parse_password(text: &str) -> Result<Template, String> {
 
 /// Sets the user and password of an HTTP preset from the `user:password` in a URL.
 pub(super) fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), String> {
-    // A percent-encoded `${` is literal text, not the start of a variable.
+    // Escape a percent-encoded `${`, so that it is not treated as the start of a variable once it
+    // is decoded.
     let user_info = user_info.replace("%24%7B", "$${").replace("%24%7b", "$${");
     let Credentials { user, password } = Credentials::parse(&user_info);
     preset.user = Some(check_user(user.expose())?);
@@ -132,7 +133,7 @@ impl Preset {
     pub(crate) fn has_literal_credentials(&self) -> bool {
         let mut headers = self.http.headers.iter();
         let password = self.http.password.as_ref().map(Template::source);
-        // Without a password, the user name is the token.
+        // If there is no password, check the user name instead, because it may be a token.
         let login =
             password.or(self.user.as_deref()).and_then(|text| text.parse::<Template>().ok());
         (self.is_http() && login.is_some_and(|secret| !secret.has_variables()))
@@ -206,7 +207,8 @@ impl Entry for HttpCheck {
     }
 }
 
-/// Visits the `http` key of a target in an agent's configuration, which selects the kind of check.
+/// Parses or serializes a target's `http` key in an agent's configuration. The key makes the target
+/// an HTTP check.
 pub(super) fn http_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     let mut check = match kind {
         CheckKind::Http(check) => Some(Arc::clone(check)),
@@ -235,7 +237,8 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
         redirects: check.redirects,
         ..HttpCheck::default()
     };
-    // The script needs two patterns for each status, one per HTTP version.
+    // Check that the accepted statuses fit in a script, which needs two patterns for each: one for
+    // HTTP/1.0 and one for HTTP/1.1.
     let has_too_many_statuses = 2 * check.status.len() > PATTERNS_MAX;
     if expressible != **check || check.redirects == Redirects::Any || has_too_many_statuses {
         return None;

@@ -1,4 +1,4 @@
-//! Builds the catalogue's lookup tables from its log of fleet changes.
+//! Builds the lookup tables of the `Catalogue` from its log of fleet changes.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -71,8 +71,8 @@ impl Catalogue {
         catalogue
     }
 
-    /// Applies a catalogue entry. Changes to targets take effect at `at`, and all other changes at
-    /// `from`.
+    /// Applies one entry of the log of fleet changes. `at` is the time of the change. New defaults,
+    /// groups, agents and maintenance windows take effect at `from`, which may be earlier.
     fn apply(&mut self, entry: &Entry, at: Wall, from: Wall) {
         match &entry.change {
             Change::Started => self.started = self.started.or(Some(at)),
@@ -139,15 +139,16 @@ impl Catalogue {
         if let Some(index) = self.by_id.get(&id) {
             return self.targets[*index].push(version);
         }
-        // The target's label and rules are filled in later, once all entries have been applied.
+        // Use placeholders for the target's `rules` and `label`, which are computed once all
+        // entries have been applied.
         let rules = self.targets.first().map(|first| Arc::clone(&first.rules)).unwrap_or_default();
         let label = state.name.clone();
         self.by_id.insert(id, self.targets.len());
         self.targets.push(CatalogueTarget { id, label, rules, versions: vec![version] });
     }
 
-    /// Records that `name` is in use again from time `at`. This matters if `remove --with-data` has
-    /// hidden the name.
+    /// If `remove --with-data` has hidden `name`, records that the name is in use again from time
+    /// `at`.
     fn reuse_name(&mut self, name: &Name, at: Wall) {
         if let Some(reused_at) = self.forgotten_names.get_mut(name) {
             *reused_at = at.min(*reused_at);
@@ -161,7 +162,7 @@ impl Catalogue {
         }
     }
 
-    /// Iterates over the target versions that are attributed to `group`.
+    /// Iterates over the current and past target configurations that belong to `group`.
     fn versions_in(&mut self, group: &Name) -> impl Iterator<Item = &mut Version> {
         let versions = self.targets.iter_mut().flat_map(|target| &mut target.versions);
         versions.filter(move |version| version.group.as_ref() == Some(group))
@@ -194,7 +195,7 @@ impl Catalogue {
         }
     }
 
-    /// Gives each target its label (a name that is unique in the catalogue), and fills `by_name`.
+    /// Assigns each target a unique name (its `label`), and builds the `by_name` index.
     fn index_names(&mut self) {
         self.by_name.reserve(self.targets.len());
         for (index, target) in self.targets.iter().enumerate() {
@@ -207,8 +208,8 @@ impl Catalogue {
             }
         }
 
-        // If several targets have the same name, a target in the fleet takes priority, followed by
-        // the most recently removed one.
+        // Sort the targets by their priority for keeping a shared name: the target that is still in
+        // the fleet comes first, then the most recently removed one.
         let mut order: Vec<usize> = (0..self.targets.len()).collect();
         order.sort_by_key(|index| Reverse((self.targets[*index].latest().span.until, *index)));
         let forgotten = forgotten_label();
@@ -246,8 +247,8 @@ impl Catalogue {
 
 /// Returns the time from which each entry applies. The times never decrease.
 ///
-/// An entry with a future date was made before the clock was set back. Such a change is already in
-/// effect, so its time is capped at the next entry's time, or at `now` for the last entry.
+/// An entry that is dated after `now` was written before the clock was set back, and is already in
+/// effect. It gets the time of the next entry instead, or `now` if it is the last.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;
@@ -285,8 +286,8 @@ impl OwnSettings {
     }
 }
 
-/// Caches the rules that result from combining a target's own settings with each past and present
-/// version of the fleet's defaults.
+/// A cache of the rules that a target's own settings yield under each version of the fleet's
+/// defaults.
 struct RulesCache<'c> {
     defaults: &'c [(Wall, Settings)],
     by_settings: HashMap<OwnSettings, Dated<Arc<Rules>>>,

@@ -45,8 +45,8 @@ text_fields!(TargetId);
 /// One change to the fleet.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
-    /// A timestamp that identifies the edit. It equals `clock`, unless it had to be increased to be
-    /// later than that of the previous edit.
+    /// A timestamp that identifies the edit. It normally equals `clock`, but is adjusted if
+    /// necessary so that timestamps strictly increase from one edit to the next.
     pub stamp: Wall,
     /// The time of the edit according to the manager's clock.
     pub clock: Wall,
@@ -77,13 +77,13 @@ pub(super) enum Change {
     /// An agent joined the fleet, or changed.
     Agent(Name, Membership),
     AgentLeft(Name),
-    /// A maintenance window was added. The number identifies it.
+    /// A maintenance window was added. The `u64` is the window's ID.
     Window(u64, Arc<Maintenance>),
     WindowDeleted(u64),
     ForgottenTarget(TargetId),
     /// All data recorded so far for targets in this group was hidden by `remove --with-data`.
     ForgottenGroup(Name),
-    /// The name of an agent, group or receiver must no longer be shown.
+    /// The name of an agent, group or receiver was hidden by `remove --with-data`.
     ForgottenName(Name),
 }
 
@@ -91,8 +91,8 @@ pub(super) enum Change {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Membership {
     pub anchors: Vec<TargetId>,
-    /// Whether this is the built-in agent and it was added implicitly. If so, it is left out when a
-    /// target is assigned to all agents.
+    /// Whether this is the built-in agent, added automatically although the fleet file doesn't
+    /// enable it. Such an agent does not probe the targets that are assigned to all agents.
     pub is_implied: bool,
 }
 
@@ -119,8 +119,8 @@ pub(super) struct Traits {
     pub is_heartbeat: bool,
     pub want: Want,
 
-    /// A checksum that tells apart different checks of the same address. It is 0 for a check that
-    /// only connects.
+    /// A checksum of the check's settings, which distinguishes different checks of the same
+    /// address. It is 0 for a check that only connects.
     pub check: u64,
     pub depends_on: Vec<TargetId>,
     pub tags: Vec<Name>,
@@ -317,7 +317,8 @@ fn read_duration(members: &[Member<'_>], key: &str) -> Result<Option<Duration>, 
 
 fn read_count(members: &[Member<'_>], key: &str) -> Result<Option<u32>, String> {
     let count: Option<u64> = read_member(members, key)?;
-    // Valid counts are small. The limit prevents arithmetic overflow if a count is corrupt.
+    // Reject counts above `u16::MAX`, so that a corrupt value can't cause arithmetic overflow
+    // later.
     Ok(json::at_most(key, count, u16::MAX.into())?.map(|count| count as u32))
 }
 

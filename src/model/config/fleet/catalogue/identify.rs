@@ -1,12 +1,13 @@
-//! Decides which targets of a fleet are already in the catalogue, and which groups were renamed.
+//! Decides which targets of a fleet are already in the catalogue (the log of fleet changes), and
+//! which groups were renamed.
 //!
-//! The first of these rules that applies determines a target's identity:
+//! A target in the fleet is matched to a known target by the first of these rules that applies:
 //!
-//! 1. Its `was` names the target, and this edit introduced that `was`.
-//! 2. The previous fleet had a target with the same name.
-//! 3. It is the only new target at an address that exactly one target has left, and both have the
-//!    same first agent and the same check.
-//! 4. A removed target had the same name, address, group and first agent.
+//! 1. The edit added a `was` key (a previous name) that names the known target.
+//! 2. The known target had the same name in the previous fleet.
+//! 3. The edit added only this target at an address and removed only the known target from it, and
+//!    both have the same first agent and the same check.
+//! 4. The known target was removed earlier, and had the same name, address, group and first agent.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -28,10 +29,10 @@ type Location<'a> = (&'a HostPort, Option<&'a Name>);
 pub(super) struct Identities<'c> {
     /// For each target of the fleet, its entry in the catalogue, or `None` if it is new.
     pub known: Vec<Option<&'c CatalogueTarget>>,
-    /// The IDs in `known`.
+    /// The IDs of the catalogue's targets that have already been matched.
     pub taken: HashSet<TargetId>,
     /// Pairs of an old target and a newer one whose histories must be merged, because the user
-    /// added `was` only after the rename.
+    /// declared the rename (with a `was` key) only in a later edit.
     pub merges: Vec<(TargetId, TargetId)>,
 }
 
@@ -76,15 +77,16 @@ impl Catalogue {
         identities
     }
 
-    /// Returns the previous names that this edit has newly declared with `was` keys. The map is
-    /// keyed by target index.
+    /// Returns the previous target names that this edit has newly declared with `was` keys, keyed
+    /// by target index.
     fn new_declarations<'f>(
         &self,
         fleet: &'f Fleet,
         names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
-        // When a target is renamed a second time, its `was` key may still hold the name from before
-        // the first rename.
+        // Collect the `was` values (previous names) of targets that are leaving the fleet, in order
+        // to ignore them. A target that is renamed again may still carry the `was` from its first
+        // rename.
         let leaving =
             self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
         let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
@@ -95,8 +97,8 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // If two targets that swapped names swap them back, their `was` keys don't change.
-            // Detect this case by comparing what the targets probe.
+            // If two targets swap their names back, their `was` keys (previous names) don't change,
+            // so detect the swap by comparing what they probe.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -125,7 +127,8 @@ impl Catalogue {
             };
             let Some(earlier) = earlier else { continue };
 
-            // If the target has already been monitored under its new name, it has two histories.
+            // Check whether the renamed target has already been monitored under its new name. If
+            // so, it has two histories that may need merging.
             let current = self.listed(&target.name).filter(|current| {
                 let stays = is_own_name || !claimed.contains(&target.name);
                 stays && (!earlier.is_listed() || self.is_same_service(current, target))
@@ -150,7 +153,8 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            // Setting `was` to the target's own name declares that the target was not renamed.
+            // Skip a target whose `was` key holds its own name, which is how users declare that it
+            // was not renamed.
             let is_undecided =
                 identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
@@ -192,8 +196,7 @@ impl Catalogue {
     fn is_readded(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
         let last = known.latest();
         let (address, first_agent) = self.last_location(known);
-        // For a target that was removed before the catalogue existed, it is unknown which agents
-        // probed it.
+        // Don't compare agents if the target was removed before the catalogue began to record them.
         let has_unknown_agents = last.span.until <= self.started();
         *address == target.address
             && last.group == target.group
@@ -232,8 +235,9 @@ fn location(target: &FleetTarget) -> Location<'_> {
     (&target.address, target.probers().and_then(<[Name]>::first))
 }
 
-/// Returns a checksum that tells apart different checks of the same address, or 0 for a check that
-/// only connects. The catalogue stores only this checksum, because a script may contain secrets.
+/// Returns a checksum that distinguishes different checks of the same address, or 0 for a check
+/// that only connects. The catalogue stores only this checksum, because a script may contain
+/// secrets.
 pub(super) fn check_of(target: &FleetTarget) -> u64 {
     if target.exchange.script.is_none() && target.kind == CheckKind::Tcp {
         return 0;

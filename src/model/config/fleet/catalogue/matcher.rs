@@ -1,16 +1,18 @@
 //! Finds the target that each record of an agent belongs to.
 //!
-//! A result names only its target, but the agent's latest `began` record for that name has the
-//! address. Agent, name and address select the *assignments* that the result may belong to. Time
-//! only chooses between these, because clocks step and agents stay offline through edits:
+//! A result contains only its target's name. The address comes from the agent's latest `began`
+//! record for that name. An *assignment* is a period in which a target with that name and address
+//! was assigned to the agent. Timestamps are only used to choose between assignments, because
+//! clocks can jump and an offline agent can miss edits:
 //!
-//! 1. An assignment that includes the result's time gets the result.
-//! 2. Otherwise the previous assignment does, if its target is still assigned to the agent. The
-//!    agent had not yet received the target's new name or address.
-//! 3. Otherwise the next assignment claims the result, unless the agent merely continued to probe a
-//!    target that had been taken away. This happens on a standby manager, and after a restore.
+//! 1. If an assignment includes the result's time, that assignment is used.
+//! 2. Otherwise the previous assignment is used, if its target is still assigned to the agent. In
+//!    this case the agent had not yet received the target's new name or address.
+//! 3. Otherwise the next assignment is used, unless the agent merely kept probing a target that was
+//!    no longer assigned to it. Results can precede their assignment on a standby manager, and
+//!    after a restore.
 //!
-//! Assignments from before the migration are unknown, so those results count for every agent.
+//! Older releases did not record assignments, so their targets count as assigned to every agent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,9 +25,8 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Epoch, Name, Wall};
 
-/// How long an offline agent is assumed to keep probing an old target after the target's name was
-/// given to a new one. Within this time, the matcher looks for a `began` record to tell the two
-/// targets apart.
+/// How long an offline agent is assumed to keep probing an old target whose name has been given to
+/// a new one. During this time, the address in the agent's records is needed to tell the two apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The names that one machine has had in the fleet, each with the period in which it applied.
@@ -44,7 +45,8 @@ impl AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
         for (reconnected, name) in former {
-            // The new name applies from the fleet edit onwards, even before the agent reconnects.
+            // An agent's old name stops applying as soon as it is removed from the fleet, even if
+            // the agent reconnects under its new name only later.
             let presence = catalogue
                 .presence(&name)
                 .map(|(span, _)| span)
@@ -90,8 +92,8 @@ enum Outcome {
     Unassigned,
 }
 
-/// What is known, from an agent's `began` records, about the target that the agent probes under a
-/// particular name.
+/// The address and start time of a target that an agent is probing, as given by the agent's `began`
+/// records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
@@ -103,14 +105,15 @@ pub(crate) struct Probing {
 /// name.
 type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 
-/// A cache of which target the records with a particular target name belong to, at each time.
+/// A cache entry for one target name, which maps a record's time to the target that the record
+/// belongs to.
 #[derive(Debug, Clone)]
 struct Slot {
     name: Name,
     probing: Probing,
     /// Whether `probing` may be outdated, because records were lost after it was determined.
     is_doubtful: bool,
-    /// The target that a record belongs to if the record is older than the first entry in `later`.
+    /// The lookup result for records that are older than every entry in `later`.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -135,13 +138,13 @@ pub(crate) struct Matcher {
     /// The index of the cache entry for the latest record's target name, kept to avoid a second
     /// lookup.
     latest_slot: usize,
-    /// The epoch and sequence number of the latest record.
+    /// The agent run (`Epoch`) and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
     /// If the latest record is a `began` record, its time and the cache entry that it replaced. The
     /// old entry is still needed for summarised results from before that time.
     replaced: Option<(Wall, Slot)>,
-    /// Whether the latest record is a summary. A summary can come before the `began` record that
-    /// marks the start of the probes it covers.
+    /// Whether the latest record is a summary. A summary can precede the `began` record of a target
+    /// whose results it contains.
     is_in_summary: bool,
 }
 
@@ -168,7 +171,8 @@ impl Matcher {
         !is_gap && expected == Some((epoch, record.span().first))
     }
 
-    /// Switches to another version of the catalogue, keeping the addresses seen so far.
+    /// Switches to another version of the catalogue, keeping the target addresses learned from
+    /// earlier records.
     pub fn set_catalogue(&mut self, catalogue: &Arc<Catalogue>, agent: AgentNames) {
         self.catalogue = Arc::clone(catalogue);
         self.agent = agent;
@@ -264,8 +268,8 @@ impl Matcher {
         latest.or_else(|| Some(&self.slots[*self.slot_indexes.get(name)?]))
     }
 
-    /// Determines which address the agent probes under the target name `name`, unless that is
-    /// already known.
+    /// Ensures that the target name `name` has an up-to-date cache entry, looking up or inferring
+    /// the target's address if necessary.
     fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
         if let Some(&index) = self.slot_indexes.get(name) {
             self.latest_slot = index;
@@ -331,7 +335,7 @@ impl Matcher {
     }
 }
 
-/// A period in which one version of a target was assigned to an agent.
+/// A period in which a target with a particular configuration was assigned to an agent.
 struct Assignment<'c> {
     /// The index of `target` in the catalogue.
     index: usize,
@@ -341,7 +345,8 @@ struct Assignment<'c> {
 }
 
 impl Assignment<'_> {
-    /// Returns the lookup result for a record at time `at` that belongs to this assignment.
+    /// Returns the target of a record from time `at`, or `Forgotten` if the data from that time was
+    /// removed.
     fn outcome(&self, at: Wall) -> Outcome {
         if self.version.is_forgotten || self.target.version_at(at).is_forgotten {
             return Outcome::Forgotten;
@@ -361,13 +366,14 @@ struct Assignments<'m> {
 }
 
 impl<'m> Assignments<'m> {
-    /// Returns the latest assignment that began at or before `at`, or else the first.
+    /// Returns the latest period of assignment to the agent that began at or before `at`. If there
+    /// is none, returns the earliest period.
     fn nearest(&self, at: Wall) -> Option<&Assignment<'m>> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
-    /// Returns whether a result at time `at` could plausibly belong to another of the agent's
-    /// target assignments, rather than to `nearest`.
+    /// Returns whether a result at time `at` might belong to a period of assignment other than
+    /// `nearest`, in which case its address is needed to decide.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
@@ -377,11 +383,11 @@ impl<'m> Assignments<'m> {
         may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
     }
 
-    /// Precomputes which target the records with this name belong to at each time, so that matching
-    /// a record takes only one lookup.
+    /// Builds a table from record time to target for the target name `name`, so that matching a
+    /// record takes only one lookup.
     fn slot(&self, name: &Name, probing: Probing) -> Slot {
-        // A record's target can change only at times when an assignment or a target version begins
-        // or ends.
+        // Collect the periods of all assignments and target configurations, because the target that
+        // a record belongs to can change only at their boundaries.
         let mut spans = Vec::new();
         for (position, assignment) in self.all.iter().enumerate() {
             spans.push(assignment.span);
@@ -462,8 +468,7 @@ impl<'m> Assignments<'m> {
     }
 }
 
-/// Returns the first assignment of a target to the agent that ends after `at`. If there is none,
-/// returns the last assignment.
+/// Returns the first of `assignments` that ends after `at`, or the last one if they have all ended.
 fn first_unfinished<'a, 'm>(
     assignments: impl Iterator<Item = &'a Assignment<'m>> + Clone,
     at: Wall,

@@ -81,7 +81,8 @@ impl Catalogue {
             stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
         }
 
-        // `changes[0]` is the oldest known state, and `changes[n]` is what the nth edit changed.
+        // Undo the edits, newest first, to build `changes`. In the end, `changes[0]` creates the
+        // oldest known state, and `changes[n]` holds what the nth edit changed.
         let mut state = FleetState::new(fleet);
         let mut changes: Vec<Vec<Change>> = Vec::new();
         for (index, edit) in edits.iter().enumerate().rev() {
@@ -129,7 +130,7 @@ struct FleetState<'f> {
     /// The targets, in the order in which they were encountered. A target's state is `None` if it
     /// had not been added yet.
     targets: Vec<(TargetId, Option<TargetState>)>,
-    /// The index in `targets` for each name.
+    /// Maps each target name to its index in `targets`.
     holders: HashMap<Name, usize>,
     anchors: BTreeMap<Name, Vec<TargetId>>,
     interner: TraitsInterner,
@@ -221,7 +222,8 @@ impl<'f> FleetState<'f> {
         after: &mut BTreeMap<usize, TargetState>,
         changes: &mut Vec<Change>,
     ) {
-        // Release all new names first, because two targets may have swapped theirs.
+        // Free all of the new names before restoring the old ones, because two targets may have
+        // swapped names.
         let mut renamed = Vec::new();
         for Rename { was, is } in edit.renamed.iter().filter(|rename| rename.was != rename.is) {
             if is.as_str() == FORGOTTEN {
@@ -231,8 +233,8 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // If another target now has the old name, that other target can't have existed before
-            // this edit.
+            // If another target now has the renamed target's old name, treat that other target as
+            // not existing before this edit.
             if let Some(successor) = self.holders.remove(was) {
                 after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
@@ -271,8 +273,8 @@ impl<'f> FleetState<'f> {
         let renamed = renamed_groups(
             &moves,
             |group| self.is_gone(group, edit, after),
-            // A group counts as new unless this edit or an earlier one mentions it. Its other
-            // members are ignored, because they may have been added later.
+            // Treat a group as new unless this edit or an earlier one mentions it. Don't rely on
+            // the group's current members, which may have been added later.
             |group| !earlier.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
         );
         renamed.into_iter().map(|(from, to)| (from.clone(), to.clone())).collect()

@@ -56,8 +56,8 @@ pub struct Catalogue {
     /// The time since which the catalogue has recorded which agents probe each target. Earlier
     /// entries were migrated from an older release.
     started: Option<Wall>,
-    /// The period during which the computed dates of the entries are valid. If the current time
-    /// leaves this period, the dates must be recomputed.
+    /// The period in which the computed dates of the entries remain valid. They must be recomputed
+    /// when the current time falls outside it.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
@@ -107,7 +107,7 @@ impl Catalogue {
         self.entries.is_empty()
     }
 
-    /// Returns the timestamp of the latest edit. Any saved state that refers to targets by name
+    /// Returns the timestamp of the latest edit. Saved state that refers to targets by name
     /// includes this timestamp, so that [`Catalogue::current_name`] can apply later renames.
     pub(crate) fn stamp(&self) -> Wall {
         self.entries.last().map_or(Wall(0), |entry| entry.stamp)
@@ -141,8 +141,8 @@ impl Catalogue {
         self.by_name.contains_key(name)
     }
 
-    /// Returns whether any pattern matches the unique label of a target, or the name of a group
-    /// that has any history.
+    /// Returns whether any pattern matches a current or former target or group. Targets are matched
+    /// by their unique name (`label`).
     pub(crate) fn matches_any(&self, patterns: &[Pattern]) -> bool {
         self.targets().any(|target| {
             let mut groups = target.groups().into_iter();
@@ -156,7 +156,7 @@ impl Catalogue {
         self.targets.iter().filter(|target| !target.is_forgotten())
     }
 
-    /// Returns the target with this label, which is a name that is unique within the catalogue.
+    /// Returns the target whose unique name in the catalogue is `label`.
     pub(crate) fn get(&self, label: &Name) -> Option<&CatalogueTarget> {
         self.named(label).find(|target| target.label == *label)
     }
@@ -170,8 +170,8 @@ impl Catalogue {
         self.get(name).filter(|target| target.is_listed())
     }
 
-    /// Iterates over the targets that have ever been called `name`, or whose unique label is
-    /// `name`.
+    /// Iterates over the targets that have ever been called `name`, including one that was given
+    /// `name` to make it unique in the catalogue.
     fn named(&self, name: &Name) -> impl Iterator<Item = &CatalogueTarget> + use<'_> {
         self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
     }
@@ -193,7 +193,7 @@ impl Catalogue {
         versions.filter(move |(_, version)| version.state.name == *name)
     }
 
-    /// Returns the current unique label of the target that was called `name` at `stamp`. Returns
+    /// Returns the current unique name of the target that was called `name` at `stamp`. Returns
     /// [`FORGOTTEN`] if that target was removed with its data, and `name` if there was no such
     /// target.
     pub(crate) fn current_name(&self, name: &Name, stamp: Wall) -> Name {
@@ -204,8 +204,8 @@ impl Catalogue {
         }
     }
 
-    /// Returns whether the thing that was called `name` at time `at` has been removed with
-    /// `remove --with-data`.
+    /// Returns whether the target, agent, group or receiver that was called `name` at time `at` has
+    /// been removed with `remove --with-data`.
     pub(crate) fn has_forgotten(&self, name: &Name, at: Wall) -> bool {
         if self.forgotten_names.get(name).is_some_and(|reused_at| at < *reused_at) {
             return true;
@@ -224,13 +224,13 @@ impl Catalogue {
         })
     }
 
-    /// Returns the unique label of each target that `target` has depended on, along with the period
+    /// Returns the unique name of each target that `target` has depended on, along with the period
     /// of the dependency.
     pub(crate) fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
         let mut all: Vec<(&Name, Span)> = Vec::new();
         for (index, version) in target.versions.iter().enumerate() {
-            // The first version's dependencies also apply to any of the target's results that
-            // predate it.
+            // Extend the target's earliest dependencies back to the beginning of time, so that they
+            // also cover results from before it was added.
             let from = if index == 0 { Wall(0) } else { version.span.from };
             for parent in self.labels(&version.state.traits.depends_on) {
                 match all.iter_mut().find(|(known, span)| *known == parent && span.until == from) {
@@ -242,8 +242,8 @@ impl Catalogue {
         all
     }
 
-    /// Returns the periods in which an agent had anchors (targets that show whether its uplink
-    /// works), oldest first, each with the anchors' labels.
+    /// Returns the history of an agent's `anchors` (targets that show whether its uplink works),
+    /// oldest first. Each item is a period and the targets' unique names.
     pub(crate) fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
         let mut all = Vec::new();
         for (span, member) in self.presence(agent) {
@@ -292,7 +292,8 @@ impl Catalogue {
         Spans::new(spans).without(&target.forgotten())
     }
 
-    /// Returns the periods in which this version of a target was assigned to an agent.
+    /// Returns the periods in which a target was assigned to `agent` while it had the configuration
+    /// `version`.
     fn assigned_in(&self, version: &Version, agent: &AgentNames) -> Vec<Span> {
         let recorded = Span { from: self.started(), until: NEVER };
         let mut spans = Vec::new();
@@ -313,8 +314,8 @@ impl Catalogue {
         spans
     }
 
-    /// Splits the period in which one version of a target applied at each change of its agents.
-    /// Calls `visit` with each resulting period and its agents, where `None` means all agents.
+    /// Calls `visit` for each period in which a target had the configuration `version` and an
+    /// unchanged list of agents. A list of `None` means all agents.
     fn visit_agents<'c>(
         &'c self,
         version: &'c Version,
@@ -341,8 +342,8 @@ impl Catalogue {
     /// Returns whether a viewer may see that `agent` probed `target` during `period`. `part` is the
     /// subset of the fleet that the viewer has access to.
     ///
-    /// The viewer of a group sees only the agents that belonged to the group. If the group has no
-    /// agents of its own, the viewer sees the agents that are in no group.
+    /// A viewer who is limited to a group sees only the agents that belonged to that group. If the
+    /// group has no agents of its own, the viewer sees the agents that are in no group.
     pub(crate) fn shows_agent(
         &self,
         part: &Selection,

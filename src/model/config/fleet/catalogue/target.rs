@@ -12,13 +12,15 @@ use crate::model::{Name, Rules, Versioned, Wall, Want};
 /// The configuration of a target between two edits.
 #[derive(Debug, Clone)]
 pub(super) struct Version {
-    /// The period for which the fleet had this version.
+    /// The period in which the target had this configuration.
     pub span: Span,
-    /// The timestamp that identifies the edit that introduced this version.
+    /// The timestamp of the edit that introduced this configuration, which also identifies that
+    /// edit.
     pub stamp: Wall,
     pub state: TargetState,
-    /// The group to which this period is attributed. It differs from the group in `state` if that
-    /// group was later renamed, or if the target had no group yet and joined one later.
+    /// The group under which this period's results are reported. It differs from the group in
+    /// `state` if that group was later renamed, or if the target had no group yet and joined one
+    /// later.
     pub group: Option<Name>,
     pub is_forgotten: bool,
 }
@@ -30,7 +32,7 @@ pub struct CatalogueTarget {
     /// The target's name, with a suffix if necessary to make it unique within the catalogue.
     pub label: Name,
     pub rules: Arc<Versioned<Rules>>,
-    /// The versions, oldest first. Never empty.
+    /// The target's successive configurations, oldest first. Never empty.
     pub(super) versions: Vec<Version>,
 }
 
@@ -39,14 +41,15 @@ impl CatalogueTarget {
         self.versions.last().expect("a target has a version")
     }
 
-    /// Returns the latest version that began at or before `at`, or else the first.
+    /// Returns the target's configuration at time `at`, or its first configuration if `at` is
+    /// earlier.
     pub(super) fn version_at(&self, at: Wall) -> &Version {
         let next = self.versions.partition_point(|version| version.span.from <= at);
         &self.versions[next.saturating_sub(1)]
     }
 
-    /// Returns each version, with the period during which [`CatalogueTarget::version_at`] selects
-    /// that version. Together, the periods cover all time.
+    /// Returns each of the target's configurations, with the period in which
+    /// [`CatalogueTarget::version_at`] returns it. Together, the periods cover all time.
     pub(super) fn eras(&self) -> impl Iterator<Item = (Span, &Version)> {
         self.versions.iter().enumerate().map(|(index, version)| {
             let from = if index == 0 { Wall(0) } else { version.span.from };
@@ -65,7 +68,8 @@ impl CatalogueTarget {
         self.versions.iter().all(|version| version.is_forgotten)
     }
 
-    /// Returns when the target was first added. For a migrated target, this is a lower bound.
+    /// Returns when the target was first added. For a target migrated from an older release, this
+    /// is a lower bound.
     pub fn added(&self) -> Wall {
         self.versions[0].span.from
     }
@@ -91,8 +95,8 @@ impl CatalogueTarget {
         self.versions.iter().filter(|version| !version.is_forgotten)
     }
 
-    /// Returns the latest version that `remove --with-data` has not hidden. If all versions are
-    /// hidden, returns the latest one.
+    /// Returns the target's latest configuration that `remove --with-data` has not hidden. If all
+    /// are hidden, returns the latest one.
     fn last_remembered(&self) -> &Version {
         self.remembered().next_back().unwrap_or(self.latest())
     }
@@ -102,8 +106,8 @@ impl CatalogueTarget {
         &self.last_remembered().state.name
     }
 
-    /// Returns the target's last version that is attributed to `group`, or its latest version if
-    /// there is none.
+    /// Returns the last configuration that the target had in `group`, or its latest configuration
+    /// if it was never in that group.
     fn last_in(&self, group: Option<&Name>) -> &Version {
         let version = self.remembered().rfind(|version| version.group.as_ref() == group);
         version.unwrap_or(self.last_remembered())
@@ -156,8 +160,8 @@ impl CatalogueTarget {
         periods
     }
 
-    /// Appends a version, which ends the current one. If this gives the target its first group, the
-    /// earlier versions are attributed to that group too.
+    /// Appends a new configuration, which ends the current one. If the target joins a group for the
+    /// first time, its earlier history is attributed to that group too.
     pub(super) fn push(&mut self, version: Version) {
         if let Some(last) = self.versions.last_mut() {
             last.span.until = last.span.until.min(version.span.from);

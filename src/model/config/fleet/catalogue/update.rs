@@ -18,8 +18,8 @@ use crate::model::{Name, Versioned, Wall};
 /// The IDs of a fleet's targets, by name.
 pub(super) type Ids<'f> = HashMap<&'f Name, TargetId>;
 
-/// The thing that a catalogue entry describes. A later entry about the same thing supersedes the
-/// earlier one.
+/// The target, agent or other item that a catalogue entry describes. A later entry about the same
+/// item supersedes an earlier one.
 #[derive(PartialEq, Eq, Hash)]
 enum Subject<'e> {
     Target(TargetId),
@@ -66,9 +66,8 @@ impl Catalogue {
         if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
     }
 
-    /// Returns whether the latest edit was made while the clock was too early. That is the case if
-    /// the edit is dated before a previous edit, and the clock has since passed the previous edit's
-    /// date.
+    /// Returns whether the system clock was behind when the latest edit was made, and has since
+    /// caught up. This shows as a latest edit that is dated before an earlier one.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
@@ -77,8 +76,9 @@ impl Catalogue {
     /// Returns the catalogue with `changes` appended as one edit.
     fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
-        // A host without a real-time clock may have loaded an edit before its clock was set. Dating
-        // that edit too early would discard results, so use the current time instead.
+        // Redate the latest entries to `now` if they appear older than earlier ones. A host without
+        // a real-time clock may have written them before its clock was set, and the wrong dates
+        // would cause results to be discarded.
         let clocks = entries.iter().map(|entry| entry.clock);
         let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
         for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
@@ -122,12 +122,13 @@ impl Catalogue {
         latest.map_or(&[], |(_, agents)| agents)
     }
 
-    /// Returns whether a group currently has agents or has any history.
+    /// Returns whether a group currently has agents, or has ever had a target whose data is still
+    /// visible.
     fn has_group(&self, group: &Name) -> bool {
         !self.current_members(group).is_empty() || self.group_names().contains(group)
     }
 
-    /// Returns the groups that have any history.
+    /// Returns the groups that have ever had a target whose data is still visible.
     fn group_names(&self) -> BTreeSet<&Name> {
         let versions = self.targets.iter().flat_map(|target| &target.versions);
         let remembered = versions.filter(|version| !version.is_forgotten);
@@ -245,8 +246,9 @@ impl Catalogue {
         Some(Catalogue::build(entries, now))
     }
 
-    /// Returns a catalogue in which the current rules, dependencies, `anchors` and maintenance
-    /// windows have always applied, so that they can be tried out on past results.
+    /// Returns a copy of the catalogue in which the current evaluation settings apply to all of the
+    /// past, so that users can test them against old results. This covers rules, dependencies,
+    /// agents' `anchors` and maintenance windows.
     pub(crate) fn with_current_rules(&self) -> Catalogue {
         let mut catalogue = self.clone();
         for target in &mut catalogue.targets {
@@ -271,8 +273,8 @@ impl Catalogue {
     }
 }
 
-/// Returns the thing that a change describes, and whether that thing exists after the change.
-/// Returns `None` for a change that is never superseded.
+/// Returns the item that a change describes, and whether that item exists after the change. Returns
+/// `None` for a change that is never superseded.
 fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     Some(match change {
         Change::Target(id, _) => (Subject::Target(*id), true),

@@ -34,8 +34,8 @@ impl ListedWindow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MaintenancePeriod {
     pub span: Span,
-    /// When the window was added, or `Wall(0)` if it is as old as the catalogue. If this is later
-    /// than the start of `span`, the window was added retroactively.
+    /// When the window was added to the fleet file, or `Wall(0)` if it was there from the start. If
+    /// this is later than the start of `span`, the window was added retroactively.
     pub entered: Wall,
     /// Whether reports exclude the period.
     pub exclude: bool,
@@ -82,7 +82,8 @@ impl Catalogue {
 }
 
 impl Occurrences<'_> {
-    /// Returns the periods that apply to `target`, in the order in which their windows were added.
+    /// Returns the maintenance periods that apply to `target`, in the order in which their windows
+    /// were added.
     pub fn of(&self, target: &CatalogueTarget) -> Vec<MaintenancePeriod> {
         let mut periods: Vec<MaintenancePeriod> = Vec::new();
         for (known, spans) in &self.0 {
