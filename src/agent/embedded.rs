@@ -50,8 +50,8 @@ impl EmbeddedAgent {
         HeartbeatRoute(Arc::clone(&self.agent.prober))
     }
 
-    /// Records that the manager has received a message from a remote agent at `ip`, which shows
-    /// that this host's network works.
+    /// Records that a message arrived from the remote agent at `ip`, which shows that this host's
+    /// network works.
     pub(crate) fn record_delivery(&self, ip: IpAddr) {
         self.agent.prober.record_contact(ip, Contact::AgentMessage);
     }

@@ -1,5 +1,5 @@
-//! The `/beat/SECRET` route, which jobs request to signal a heartbeat. An agent serves the route on
-//! its own `--http` address, and a manager serves it for its built-in agent.
+//! The `/beat/SECRET` route, at which monitored jobs check in. An agent serves the route on its own
+//! `--http` address, and a manager serves it for its built-in agent.
 //!
 //! The secret is the only credential, so the route is exempt from the status page's access control.
 //! The path suffixes are compatible with the Healthchecks service.
@@ -12,7 +12,7 @@ use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request};
 use crate::probe::heartbeat::Call;
 
-/// A handle that lets an HTTP server pass heartbeat requests from monitored jobs to an agent.
+/// A handle that lets an HTTP server pass check-ins from monitored jobs to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
 
 impl HeartbeatRoute {
@@ -21,8 +21,8 @@ impl HeartbeatRoute {
         request.path.starts_with(PATH_PREFIX)
     }
 
-    /// Passes a job's heartbeat request to the agent, and returns the HTTP response once the
-    /// heartbeat's state has been saved.
+    /// Passes a job's check-in to the agent, and returns the HTTP response once the heartbeat's
+    /// state has been saved.
     pub fn answer(&self, request: &Request) -> Reply {
         if request.method == Method::Delete {
             return Reply::text(405, "only GET, HEAD and POST are allowed here")
@@ -31,7 +31,7 @@ impl HeartbeatRoute {
         let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
         let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
         let call = parse_suffix(suffix);
-        // The request is invalid, but its secret must still be checked. `Call::Start` does that
+        // If the path's suffix is invalid, substitute `Call::Start`, which verifies the secret
         // without changing any state.
         if !self.0.receive_heartbeat(secret, call.unwrap_or(Call::Start)) {
             return HeartbeatRoute::not_found();

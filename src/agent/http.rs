@@ -1,5 +1,5 @@
-//! The agent's HTTP server, which receives heartbeats and runs probes on demand like
-//! `blackbox_exporter`.
+//! The agent's HTTP server, which receives check-ins from monitored jobs and runs probes on demand
+//! like `blackbox_exporter`.
 //!
 //! An address that is not a configured target is only probed if `--allow` permits it. The results
 //! of on-demand probes are not recorded.
@@ -33,7 +33,7 @@ use crate::sys::{clock, environment};
 /// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
 /// probe uses one thread and two file descriptors.
 const PROBES_MAX: usize = 2_000;
-/// The timeout if neither the module nor the scraper specifies one.
+/// The probe timeout if neither the probe module nor the Prometheus scrape request specifies one.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 /// A probe ends this long before the Prometheus scrape would time out, as in `blackbox_exporter`.
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(500);
@@ -84,8 +84,8 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
         return reply.into();
     }
     match request.path.as_str() {
-        // A cross-site page can't read the response, but it could still make the agent connect to
-        // an address.
+        // Refuse requests from web pages. A cross-site page can't read the response, but it could
+        // still make the agent connect to an address.
         "/probe" if request.may_come_from_a_page() => {
             Reply::text(403, "web pages may not start probes: use curl or Prometheus")
         }
@@ -145,7 +145,8 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
         }
     };
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
-    // A fresh resolver has no cached addresses and does not queue behind other lookups.
+    // Use a fresh resolver, so that the probe neither gets cached addresses nor queues behind other
+    // lookups.
     let resolver = Resolver::default();
     let request = ProbeRequest {
         resolver: &resolver,
@@ -205,7 +206,8 @@ fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Ta
         want: module.want,
         ..ProbeSettings::default()
     };
-    // The modules file is local configuration, so it may refer to this process's environment.
+    // Allow references to this process's environment, because the modules file is trusted local
+    // configuration.
     module.exchange.apply_to(&mut settings, &address.endpoint, &environment::variable);
     Target::new(module.name.clone(), address.endpoint, settings)
 }

@@ -61,9 +61,9 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
     })
 }
 
-/// Fails if the user probably meant to run `join` for the system's agent service: the service
-/// exists, the user can't access it, and `dir` holds no agent of their own. Continuing would use up
-/// the invitation and leave the service without a manager.
+/// Fails if the user probably meant to run `join` for the system-wide agent service: the service's
+/// directory is inaccessible and `dir` doesn't exist. Continuing would use up the invitation and
+/// leave the service without a manager.
 fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
     if files::exists(dir) || !files::is_service_dir_inaccessible("agent") {
         return Ok(());
@@ -106,7 +106,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
 }
 
-/// Adds advice on what to do next to the error from a failed connection to the manager.
+/// Adds troubleshooting advice to an error from connecting to the manager.
 fn explain_connect_failure(error: &Error, invitation: &Invitation) -> Error {
     let Invitation { manager, agent, .. } = invitation;
     let invite = format!("tcpmon-manager invite {agent} --public-address HOST:PORT");

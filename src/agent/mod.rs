@@ -128,7 +128,7 @@ struct Agent {
     /// The managers' keys, or `None` if links are unauthenticated.
     keys: Option<Vec<Key>>,
     name: Name,
-    /// A random ID that distinguishes this process from other runs of the same agent.
+    /// A random ID that distinguishes this process from other instances of the same agent.
     instance: Id,
     /// Notified when there is something to send.
     notifier: Arc<Notifier>,
@@ -160,8 +160,8 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     let mut managers = KnownManagers::open(dir, 0)?;
     let id = match (managers.find_id(name), name.as_str().parse()) {
         (Ok(id), _) => id,
-        // A manager that isn't in the list of known managers may still own the active
-        // configuration.
+        // Also accept the ID of the active configuration's owner, even if it isn't in the list of
+        // known managers.
         (Err(_), Ok(id)) if settings.revision.as_ref().is_some_and(|r| r.owner == id) => id,
         (Err(error), _) => return Err(error),
     };

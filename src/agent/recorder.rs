@@ -22,12 +22,11 @@ use crate::sys::threads::lock;
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
 /// that the clock was set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// After a target changes between success and failure, this many further results are treated as
-/// significant, because they may decide whether the target is up or down.
+/// The number of results that are sent to managers urgently after a target changes between success
+/// and failure, because they may decide whether it is up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// How often a target's TLS details and explanatory note are recorded again even though they
-/// haven't changed. The interval must be under an hour, because a manager reads one hour of history
-/// at startup.
+/// How often a target's unchanged TLS details and caveats are recorded again. This must be under an
+/// hour, because a manager reads one hour of history at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
@@ -45,10 +44,10 @@ struct LatestResult {
     /// The sequence number of the last notable result. A result is notable if it is the target's
     /// first, changes between success and failure, or closely follows such a change.
     notable: u64,
-    /// `None` if the probe succeeded.
+    /// Why the latest probe failed, or `None` if it succeeded.
     failure: Option<Box<Failure>>,
-    /// How many more results are treated as significant because the target recently changed between
-    /// success and failure.
+    /// How many more results will be sent to managers urgently because the target recently changed
+    /// between success and failure.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<(Box<Tls>, Mono)>,
@@ -159,8 +158,8 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // A new heartbeat may wait up to a year for its first request before it goes down. Treat a
-        // new failure reason as a state change, so that this wait isn't shown as downtime.
+        // For a heartbeat, treat a new failure reason as a state change. Otherwise the wait for its
+        // first check-in, which can last up to a year, would be shown as downtime.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);

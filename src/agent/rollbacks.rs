@@ -36,8 +36,8 @@ pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     let mut begins = vec![(0, run.range.epoch)];
     let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
     begins.extend(own.map(|fork| (fork.after, fork.epoch)));
-    // If two parts start at the same number, the stable sort keeps the newer fork last, so that it
-    // gets the records.
+    // Use a stable sort, so that if two forks start at the same sequence number, the newer one
+    // comes last and gets the records.
     begins.sort_by_key(|(after, _)| *after);
 
     let mut parts = Vec::with_capacity(begins.len());
@@ -97,8 +97,8 @@ impl ForkSearch {
         if self.last_common >= last {
             return None;
         }
-        // Compare the last record first. The two sides rarely diverge, and a match there proves
-        // that they haven't.
+        // Until a divergence is known, compare the last record. Divergence is rare, and a match
+        // there rules it out.
         Some(if self.is_forked { self.last_common.midpoint(self.differs) } else { last })
     }
 }

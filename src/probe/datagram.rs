@@ -69,7 +69,7 @@ pub(super) fn run(
         return Ok(sample);
     }
 
-    // A fresh DNS lookup is worth waiting for only if the probe failed.
+    // Wait for a fresh DNS lookup only if the probe failed.
     let has_failed = !sample.ok();
     let wait = if has_failed { request.target.timeout / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);

@@ -77,7 +77,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
     };
 
-    // Managers estimate packet loss from the connect time, which is only valid for TCP.
+    // Clear the connect time for other protocols, because managers use it to estimate packet loss
+    // in a way that is only valid for TCP.
     if !kind.uses_tcp() {
         sample.phases.connect = None;
     }

@@ -1,8 +1,8 @@
 //! The agent's active configuration, which is saved to disk so that it survives a restart.
 //!
-//! A configuration is always saved before it takes effect. `--allow` and `--deny` are checked when
-//! a manager offers one. A saved configuration is loaded even if those rules have changed since;
-//! only the targets that they now forbid will fail.
+//! A configuration is always saved before it takes effect. It is checked against `--allow` and
+//! `--deny` when a manager sends it. A saved configuration is loaded even if those rules have
+//! changed since; only the targets that they now forbid will fail.
 
 use std::path::{Path, PathBuf};
 
@@ -37,7 +37,7 @@ fn replaces(
         return Ok(current.hash != offered.hash);
     }
     if current.owner != offered.owner {
-        // Include the ID, because two managers can have the same name.
+        // Include the manager's ID in the message, because two managers can have the same name.
         let owner = &current.owner_name;
         let id = current.owner;
         let since = since.map(|since| format!(", since {}", timestamp(since)));
@@ -103,7 +103,8 @@ impl ActiveConfig {
         take_over: bool,
         mut text: String,
     ) -> Result<Option<Vec<Target>>, Vec<String>> {
-        // Any manager may replace an empty configuration.
+        // Ignore an empty configuration that belongs to another manager, so that any manager can
+        // replace it.
         let current = self
             .revision
             .as_ref()

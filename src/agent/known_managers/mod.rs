@@ -26,8 +26,8 @@ use crate::sys::log;
 
 /// Maximum number of managers for which records are retained.
 pub const MANAGERS_MAX: usize = 8;
-/// Maximum number of forks (splits of a run after a snapshot restore) per manager. See
-/// [`rollbacks`].
+/// Maximum number of forks per manager. A fork gives records a new epoch ID after the agent's host
+/// is restored from a snapshot. See [`rollbacks`].
 pub const FORKS_MAX: usize = 100;
 /// Maximum number of managers with read-only keys.
 pub const READERS_MAX: usize = 4;
@@ -37,16 +37,16 @@ struct KnownManager {
     name: Name,
     /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
-    /// The agent's run in which this manager first connected. The manager is not told about records
-    /// that were deleted from earlier runs.
+    /// The ordinal number of the agent run during which this manager first connected. The manager
+    /// is not told about deleted records of earlier runs.
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
-    /// The points at which the agent's runs were split for this manager after a snapshot restore.
-    /// See [`rollbacks`].
+    /// The points at which this manager's view of the records switches to a new epoch ID, because
+    /// the agent's host was restored from a snapshot. See [`rollbacks`].
     forks: Vec<Fork>,
-    /// The manager's progress through the records of each epoch. If a run was split after a
-    /// snapshot restore, each section has its own epoch.
+    /// The manager's progress through the records of each epoch. There is one epoch per run of the
+    /// agent, plus one for each snapshot restore.
     cursors: HashMap<Epoch, Progress>,
     /// The serial number of the most recent session.
     last_serial: u64,
@@ -59,7 +59,8 @@ struct KnownManager {
 object_fields!(KnownManager: id, name, rights, since_run, has_left or false, forks or Vec::new();
     cursors, last_serial, session, last_contact);
 
-/// A manager's progress through one epoch.
+/// The sequence numbers up to which one epoch's records have been sent to a manager and
+/// acknowledged.
 struct Progress {
     /// The serial number of the session that last updated this progress.
     serial: u64,
@@ -69,8 +70,9 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The run to record as a new manager's `since_run`. It is the current run, or 0 if the list of
-    /// managers was lost, because the manager may then have connected before.
+    /// The value of `since_run` for newly added managers. This is the current run's number, or 0 if
+    /// the list of managers was lost, because a seemingly new manager may then have connected
+    /// before.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -128,8 +130,8 @@ impl KnownManagers {
         }
         let is_unresponsive = now.since(known.last_contact).as_secs() >= IDLE_TIMEOUT_S;
         if rights > known.rights {
-            // Discard the positions that were reported using a key with fewer rights, because they
-            // are outdated or came from an impostor.
+            // The manager now uses a key with more rights. Discard its earlier cursors, because
+            // they are outdated or came from an impostor.
             known.cursors.clear();
         } else if known.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
             let name = &known.name;
@@ -213,8 +215,8 @@ impl KnownManagers {
         }
     }
 
-    /// Handles a manager's `bye`. If the manager is new in this run and never asked for records, it
-    /// is forgotten, so that no records are retained for it.
+    /// Handles a manager's `bye` message. A manager that first connected to this process and never
+    /// asked for records is forgotten, so that no records are retained for it.
     pub fn handle_bye(&mut self, serial: u64) {
         self.known.retain(|known| {
             let is_new = known.since_run == self.since && known.cursors.is_empty();
@@ -272,7 +274,7 @@ impl KnownManagers {
     }
 
     /// Returns the ranges of a run's records that were sent to managers but not yet acknowledged.
-    /// An empty range marks each point at which the run was split after a snapshot restore.
+    /// The list also has an empty range at each point where a snapshot restore started a new epoch.
     pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
         for known in &self.known {
@@ -288,8 +290,8 @@ impl KnownManagers {
         ranges
     }
 
-    /// Returns the last sequence number of `epoch` that the session's manager has acknowledged to
-    /// this process, in this or an earlier session.
+    /// Returns the last sequence number in `epoch` that the session's manager has acknowledged
+    /// since the agent started.
     pub fn acknowledged(&self, serial: u64, epoch: Epoch) -> u64 {
         let cursor = self.in_session(serial).and_then(|known| known.cursors.get(&epoch));
         cursor.map_or(0, |cursor| cursor.under_way.acknowledged)
@@ -311,8 +313,8 @@ impl KnownManagers {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
-    /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch
-    /// starts. Unless a run was split to create `epoch`, the epoch identifies a whole run.
+    /// Returns the original epoch that `epoch` was forked from, and the sequence number of the
+    /// fork. An epoch that is not a fork is its own origin.
     pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -342,7 +344,7 @@ impl KnownManagers {
         Ok(())
     }
 
-    /// Discards the saved split points (forks) of all runs that are not in `runs`.
+    /// Discards the saved forks of any agent run that is not in `runs`.
     pub fn retain_forks_of(&mut self, runs: &[RunPart]) {
         for known in &mut self.known {
             let all_forks = known.forks.clone();
@@ -353,8 +355,9 @@ impl KnownManagers {
         }
     }
 
-    /// Returns whether the session's manager may be missing records of `run`. A run from before the
-    /// manager first connected is ignored unless some of its records are still in the spool.
+    /// Returns whether the session's manager may be missing records of `run`. A run that ended
+    /// before the manager first connected counts only if some of its records are still in the
+    /// spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
         let Some(known) = self.in_session(serial) else {
             return false;

@@ -74,7 +74,8 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> boo
     has_resumed
 }
 
-/// Returns whether a session delivered no records even though it lasted long enough to do so.
+/// Returns whether the manager has acknowledged no records in this session, despite having had
+/// enough time to do so.
 fn has_delivered_nothing(session: &Session) -> bool {
     let flow = &lock(&session.shared).flow;
     let waited = flow.unacknowledged_for(clock::mono());
@@ -105,7 +106,8 @@ fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
         if out.is_empty() {
             session.agent.notifier.wait(generation, sender.wake_at());
         } else if let Err(error) = writer.write(&out) {
-            // If we ended the session ourselves, the reason is logged elsewhere.
+            // Don't log the error if we ended the session ourselves, because the reason is logged
+            // elsewhere.
             if !session.has_ended() {
                 log::line(format_args!("send to manager {}: {error}", session.manager.name));
             }

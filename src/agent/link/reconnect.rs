@@ -21,8 +21,7 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// Minimum time between the extra connection attempts that test whether the agent's own network
-/// works.
+/// Minimum delay before a reconnection attempt that is made early to test the agent's network.
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
@@ -74,8 +73,9 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     }
 }
 
-/// Sleeps for `delay`. Returns early if the agent needs to test its network, or finds that the
-/// network works again. Even a refused connection shows that the network works.
+/// Sleeps for `delay`, but returns early if the agent finds that its network has recovered, or
+/// wants to test the network by reconnecting. Even a refused connection shows that the network
+/// works.
 fn sleep_until_queried(agent: &Agent, delay: Duration) {
     let until = clock::mono().after(delay);
     let queries = agent.prober.path_summary().queries;

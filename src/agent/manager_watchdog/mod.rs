@@ -25,7 +25,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// How long all managers must be disconnected before an alert is sent.
 const ALERT_AFTER: Duration = Duration::from_secs(300);
-/// How long this host must have been online before it alerts. Links reconnect within 40 s.
+/// How long this host must have been online before it sends an alert. This exceeds the 40 s that a
+/// manager may need to reconnect.
 const ONLINE_FOR: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum delay before retrying a failed delivery.
@@ -56,11 +57,10 @@ impl AlertReceiver {
     }
 }
 
-/// The state of the alert.
+/// Decides when to alert that no manager is connected.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// When the last manager disconnected. This is `None` unless an alert has been sent about the
-    /// disconnection.
+    /// When the last manager disconnected, or `None` if no alert has been sent about it.
     notified: Option<Wall>,
     /// The time since which this host has had a working network but no connected manager.
     online: Option<Mono>,
@@ -140,8 +140,8 @@ fn poll(
     let absence = now.since(last_contact);
     let due = watchdog.due(last_contact, now, || {
         let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
-        // Ignore probe results from the first half of the time since the manager disconnected,
-        // because they may predate a network failure.
+        // Use only probe results from the second half of the manager's absence, because earlier
+        // ones may predate a network failure.
         is_online(resolver, receiver, &targets, wall.before(absence / 2))
     });
     let Some(condition) = due else {

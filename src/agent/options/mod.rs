@@ -89,7 +89,7 @@ pub struct AgentOptions {
     /// The addresses that may be probed.
     pub reach: AddressFilter,
     pub web: Option<http::WebOptions>,
-    /// Whether this process serves HTTP, and can therefore receive heartbeats.
+    /// Whether this process serves HTTP, and can therefore receive check-ins from monitored jobs.
     pub(crate) receives_heartbeats: bool,
     /// The receiver to notify when no manager has been connected for a while.
     pub alert: Option<AlertReceiver>,
@@ -147,8 +147,7 @@ impl AgentOptions {
     }
 }
 
-/// Reads `--alert`. Error messages don't quote the value, as they do for other options, because it
-/// may be a secret URL.
+/// Reads `--alert`. Error messages omit the value, because it may be a secret URL.
 fn read_alert(args: &Args) -> Result<Option<AlertReceiver>, String> {
     let Some(text) = args.get("--alert") else { return Ok(None) };
     parse_alert(text).map(Some).map_err(|error| format!("--alert: {error}"))

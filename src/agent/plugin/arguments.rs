@@ -67,9 +67,9 @@ words! {
     }
 }
 
-/// Default settings for each protocol, one per line, in the format
-/// `NAME|port|s if TLS|expected prefixes|text to send last|text to send first`. The first `NAME`
-/// that is a prefix of the plugin's name applies.
+/// Default settings for each protocol, one per line. The `|`-separated fields are: name, port, `s`
+/// for TLS, expected response prefixes, quit command and initial request. The first line whose name
+/// is a prefix of the plugin's name applies.
 const SERVICES: &str = r"FTP|21||220|QUIT\r\n|
 POP|110||+OK|QUIT\r\n|
 SMTP|25||220|QUIT\r\n|
@@ -185,7 +185,7 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let mut words: Vec<Word> =
         words.into_iter().map(|word| &*word.into_encoded_bytes().leak()).collect();
     for word in &mut words {
-        // These are legacy spellings of -t, -w and -c.
+        // Accept `-to`, `-wt` and `-ct` as legacy spellings of `-t`, `-w` and `-c`.
         if matches!(*word, b"-to" | b"-wt" | b"-ct") {
             *word = &word[..2];
         }

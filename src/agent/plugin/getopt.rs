@@ -14,7 +14,8 @@ pub type Word = &'static [u8];
 /// A parsed command line.
 #[derive(Debug, Default)]
 pub struct CommandLine {
-    /// The options in order, as (short name if there is one, value). A flag has an empty value.
+    /// The options in order, as (name, value) pairs. The name is the short form if there is one. A
+    /// flag has an empty value.
     pub options: Vec<(&'static str, Word)>,
     /// The positional argument, which can come before or after the options.
     pub word: Option<Word>,

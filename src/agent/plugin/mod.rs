@@ -37,7 +37,7 @@ pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
         // look like a passing check.
         Ok(Invocation::Print(text)) => (text, PluginState::Unknown),
         Err(error) => {
-            // The error goes to stdout, because that is what monitoring systems display.
+            // Print the error to stdout, because that is what monitoring systems display.
             let name = PROGRAM.name;
             (format!("{name}: {}\nsee {name} --help\n", text::escape(&error)), PluginState::Unknown)
         }
@@ -81,7 +81,7 @@ fn report(check: &Check, result: &CheckResult, now: Wall) -> (String, PluginStat
         }
     };
 
-    // A `|` in the peer's response would be taken as the start of the performance data.
+    // Replace `|`, which monitoring systems would take as the start of the performance data.
     let message = text::escape(&message).replace('|', "/");
     // Omit the performance data if there was no response. Otherwise, graphs would show the failure
     // as a fast response.

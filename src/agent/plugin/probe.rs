@@ -50,7 +50,7 @@ impl Trace {
     fn add(&mut self, step: fmt::Arguments) {
         let spent = clock::mono().since(self.start).as_secs_f64();
         if let Some(text) = &mut self.text {
-            // An unescaped `|` would be taken as the start of the performance data.
+            // Escape `|`, which monitoring systems would take as the start of the performance data.
             text.push_str(&format!("{spent:.6} s: {step}\n").replace('|', "\\x7c"));
         }
     }
@@ -157,8 +157,8 @@ fn exchange(
     let may_quit =
         outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     if let Some(text) = &check.quit {
-        // If the server's protocol needs a specific command to end the session, that command takes
-        // precedence over `--quit`.
+        // Don't send the `--quit` text if the server's protocol has its own command for ending the
+        // session.
         if may_quit && !call.connection.graceful_close.overrides_script_goodbye() {
             send(call, text, trace);
             call.connection.graceful_close.abandon();
@@ -167,9 +167,9 @@ fn exchange(
     outcome
 }
 
-/// Returns whether to exchange data after the TLS handshake. The exchange is skipped in two cases:
-/// the certificate already fails the check, or the handshake is unsupported and only the
-/// certificate was needed.
+/// Returns whether to exchange data after the TLS handshake. The exchange is skipped if the
+/// certificate already fails the check. It is also skipped if this client can't complete the
+/// handshake but the check only needs the certificate.
 fn should_exchange(
     check: &Check,
     result: &CheckResult,
@@ -184,7 +184,8 @@ fn should_exchange(
 
     let failure = io_failure("TLS", &error);
     if failure.why != FailureKind::Unsupported {
-        // Neither `--refuse` nor `--mismatch` applies to a failed handshake.
+        // Report a failed handshake as `Closed`, so that neither `--refuse` nor `--mismatch`
+        // applies to it.
         return Err(Failure { why: FailureKind::Closed, ..failure });
     }
     let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
@@ -229,8 +230,8 @@ fn receive(
             let is_first = response.is_empty();
             response.extend_from_slice(part);
             let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
-                // Once `--maxbytes` bytes have arrived, their content is ignored: the check passes
-                // only if they all arrived in the first chunk.
+                // As in `check_tcp`, ignore the response's content once it reaches `--maxbytes`.
+                // The check then passes only if the limit was reached in the first chunk.
                 Some(is_first)
             } else {
                 match check.wanted.evaluate(&response) {

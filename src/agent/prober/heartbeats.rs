@@ -1,5 +1,5 @@
-//! Polls heartbeat targets ahead of schedule, so that a request from a monitored job or a missed
-//! deadline is recorded immediately.
+//! Polls heartbeat targets ahead of schedule, so that a job's check-in or a missed deadline is
+//! recorded immediately.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use crate::probe::schedule::Job;
 use crate::sys::clock;
 
 impl Prober {
-    /// Passes a monitored job's request to the heartbeat with this secret, and saves the
-    /// heartbeat's state. Returns whether such a heartbeat exists.
+    /// Passes a job's check-in to the heartbeat with this secret, and saves the heartbeat's state.
+    /// Returns whether such a heartbeat exists.
     pub(crate) fn receive_heartbeat(&self, secret: &str, call: Call) -> bool {
         let hash = SecretHash::of(secret);
         let Some(receipt) = self.heartbeats.receive(hash, call) else {
@@ -31,7 +31,7 @@ impl Prober {
     /// Schedules the next poll of a heartbeat and saves its state. Does nothing for other targets.
     ///
     /// This must be called after `job` has finished. A running poll can't be rescheduled, so a
-    /// heartbeat request that arrived during the poll is only detected here.
+    /// check-in that arrived during the poll is only detected here.
     pub(super) fn follow_up_heartbeat(&self, job: &Job) {
         let Some(hash) = job.target.kind.heartbeat().and_then(|heartbeat| heartbeat.secret_hash)
         else {
@@ -46,8 +46,7 @@ impl Prober {
     }
 
     fn poll_within(&self, slot: usize, delay: Duration) {
-        // The minimum delay limits the number of records that a flood of heartbeat requests can
-        // cause.
+        // Enforce a minimum delay, so that a flood of check-ins can't cause a flood of records.
         let at = clock::mono().after(delay.max(INTERVAL_MIN));
         lock(&self.pool).schedule.bring_forward(slot, at);
         self.wake.notify_one();

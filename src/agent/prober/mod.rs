@@ -70,7 +70,8 @@ struct PoolState {
     /// Monitors the agent's own network, and holds back the results of unanswered probes until
     /// their cause is known.
     path: PathMonitor<(Job, Sample)>,
-    /// The value of `path.held_changes` when the held-back probe results were last saved to disk.
+    /// The change counter of the held-back probe results (`path.held_changes`) when they were last
+    /// saved to disk.
     saved_changes: u64,
     /// The state of the LAN and the internet connection, as last announced to the threads that send
     /// to managers.
@@ -83,7 +84,8 @@ struct PoolState {
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
-    /// Whether any worker has finished a probe since the last wait for [`SPAWN_DELAY`].
+    /// Whether any worker has finished a probe since a worker last waited for [`SPAWN_DELAY`]
+    /// instead of spawning a thread.
     has_finished: bool,
     /// The lowest number of idle workers since `counted_at`.
     idle_min: usize,
@@ -119,7 +121,7 @@ impl PoolState {
             self.surplus = std::mem::replace(&mut self.idle_min, self.idle.len());
             self.counted_at = now;
         }
-        // At least one idle worker must remain.
+        // Don't exit unless at least one idle worker remains.
         if self.surplus <= 1 || self.idle.is_empty() {
             return false;
         }
@@ -131,8 +133,8 @@ impl PoolState {
     /// Returns whether the calling worker should wait briefly before it starts a due probe.
     ///
     /// If the only free worker takes a probe, it has to spawn a replacement. Waiting gives a busy
-    /// worker the chance to finish first. A worker may wait only if a probe has finished since the
-    /// last wait.
+    /// worker the chance to finish first. To bound the delay, a worker waits only if some probe has
+    /// finished since the previous wait.
     fn take_spawn_delay(&mut self, now: Mono) -> bool {
         let is_due = self.schedule.next_at().is_some_and(|due| due <= now.after(EARLY_MAX));
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
@@ -142,7 +144,8 @@ impl PoolState {
     /// Only the next `count` probes (at most two) are considered.
     fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
-            // Each earlier probe will occupy one of the workers that are awake by this time.
+            // Count the workers that will be awake when this probe is due. Each earlier probe needs
+            // one of them.
             let awake = self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count();
             if awake <= earlier_ticks {
                 return Some(tick);
@@ -253,8 +256,8 @@ impl Prober {
             return None;
         }
 
-        // A probe that is already overdue was missed because all workers were busy. A probe that
-        // becomes overdue during the sleep was missed because this thread stalled.
+        // If a probe is already too late to start, report that all workers were busy. If it becomes
+        // too late while this thread sleeps, report a stall instead.
         let mut skip_reason = SkipReason::Workers;
         loop {
             let now = clock::mono();

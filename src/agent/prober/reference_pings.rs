@@ -20,7 +20,7 @@ pub(super) struct RouteFile {
 impl RouteFile {
     pub fn load(dir: &Path) -> RouteFile {
         let path = dir.join("route.json");
-        // If the file is missing or unusable, the agent searches for the routers again.
+        // Ignore a missing or unusable file, because the routers can be discovered again.
         let saved = files::load_state(&path, "a route").unwrap_or_default();
         RouteFile { path, saved }
     }
@@ -88,8 +88,8 @@ fn send(ping: &HopPing) -> HopReply {
         EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
     match ping::echo(request) {
         Ok(EchoOutcome::TimeExceeded(router)) => HopReply::TimeExceeded(router),
-        // Ignore errors from this host itself, which reports one if the gateway doesn't answer ARP
-        // requests.
+        // Treat "unreachable" as a router's reply only if it came from another host. This host
+        // generates the error itself if the gateway doesn't answer ARP requests.
         Ok(EchoOutcome::Unreachable { router: Some(router), .. })
             if !listen::is_local_address(router) =>
         {

@@ -78,7 +78,7 @@ impl Prober {
             drop(pool);
             if !(lines.is_empty() && pending_file.is_empty) {
                 pending_file.is_empty = lines.is_empty();
-                // If the write fails, the results are still in memory.
+                // Ignore a failed write, because the results are still in memory.
                 let _ = files::write_unsynced(&pending_file.path, lines.as_bytes());
             }
             drop(pending_file);
@@ -118,8 +118,8 @@ impl Prober {
             if !pool.schedule.is_new(index) {
                 continue;
             }
-            // If a target was removed or changed, the cause of its held-back failures can no longer
-            // be determined.
+            // Record the held-back failures of a removed or changed target as they are, because
+            // their cause can no longer be determined.
             for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
                 self.recorder.record_result(&job.target, sample, job.started);
             }

@@ -13,8 +13,8 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::InFlight;
 
-/// Maximum number of agent runs to remember, which takes about 70 KB. The shortest runs are
-/// forgotten first. A manager uses the same limit for the deleted runs that it remembers.
+/// Maximum number of agent runs to remember (about 70 KB). Runs with the fewest records are
+/// forgotten first. Managers apply the same limit to the deleted runs that they remember.
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);

@@ -216,13 +216,15 @@ impl Spool {
             return Ok(());
         }
         if follower.next <= durable {
-            // If the run still has other segments, the missing file was removed by another program.
+            // The record's file is missing. If the run still has other segments, report that
+            // another program removed the file.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
             let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
         } else {
             let queue = lock(&self.queue);
-            // If the record has been written meanwhile, the next call reads it from the file.
+            // Read from the queue only if the record is still unwritten. Otherwise the next call
+            // reads it from the file.
             if follower.next > queue.written {
                 follower.read_lines(queue.lines.as_bytes(), until, bytes, now, out);
             }
@@ -322,8 +324,8 @@ impl Spool {
     /// Schedules a sync for the records written so far, unless an earlier one is scheduled.
     fn schedule_sync(&self, appender: &Appender, is_urgent: bool) {
         let mut queue = lock(&self.queue);
-        // The first sync runs immediately, because it also saves the last sequence numbers of
-        // earlier runs.
+        // Don't delay the first sync, because it also saves the last sequence numbers of the
+        // agent's earlier runs.
         let is_first = queue.durable == 0;
         let is_pressing = is_first || queue.disk_error.is_some() || queue.count > QUEUE_MAX / 2;
         let pause = match appender.unsynced_bytes {
@@ -362,7 +364,8 @@ impl Spool {
         let mut appender = lock(&self.appender);
         match appender.end_sync(job) {
             Ok(true) => {}
-            // A write has failed meanwhile, so the synced segments were abandoned.
+            // Ignore this sync, because a write has failed meanwhile and the synced segments were
+            // abandoned.
             Ok(false) => return,
             Err(error) => return self.handle_disk_error(&mut appender, &error),
         }

@@ -11,8 +11,8 @@ use crate::model::{Mono, Wall};
 use crate::sys::clock;
 use crate::sys::journal::gap_line;
 
-/// Maximum size of one write, and the amount that triggers a write immediately. After a disk
-/// failure, the whole queue might not fit on the disk at once.
+/// Maximum size of one write. A write starts immediately once this much is queued. The limit
+/// matters after a disk failure, when the whole queue might not fit on the disk.
 pub const BATCH_BYTES: usize = 32 * 1024;
 /// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
@@ -102,8 +102,8 @@ impl Queue {
         self.ready
     }
 
-    /// Returns the next batch of lines to write after record `last`, and whether it needs a prompt
-    /// sync.
+    /// Returns the next batch of lines to write after record `last`, and whether the batch must be
+    /// synced promptly.
     pub fn take_batch(&mut self, last: u64) -> (String, bool) {
         let mut bytes = 0;
         for line in self.lines[self.written_bytes..].split_inclusive('\n') {
@@ -168,7 +168,7 @@ impl Queue {
     }
 }
 
-/// Returns the sequence numbers of a line that the queue itself has serialized.
+/// Returns the range of sequence numbers that a queued line covers.
 pub fn span_of(line: &str) -> SeqSpan {
     record::span(line.as_bytes()).expect("the queue holds only valid lines")
 }

@@ -23,8 +23,8 @@ use crate::sys::journal::{
 };
 use crate::sys::log;
 
-/// The desired number of segment files in a full spool, subject to the limits on segment size
-/// below. Longer segments compact better, because each summary has statistics for every target.
+/// The desired number of segment files in a full spool, subject to the minimum and maximum segment
+/// size. Longer segments compact better, because each summary has statistics for every target.
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -37,14 +37,14 @@ const RESERVE_BYTES_MAX: usize = 128 * 1024;
 /// Minimum delay between writes to a preallocated reserve file. To reduce wear on flash storage,
 /// the delay is also at least one second per 2 KB written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
-/// The size up to which a summary file is extended with further summaries. Merging saves space
-/// because every file occupies whole blocks.
+/// Maximum size of a file into which several summaries are merged. Merging saves space because
+/// every file occupies whole disk blocks.
 const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records on a full disk, because other programs may take
 /// the freed space.
 const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
-/// The marker that follows the text in a preallocated reserve file. It makes readers skip the
-/// remainder of any older line that the text has partly overwritten.
+/// The terminator that is written after the records in a preallocated reserve file. It makes
+/// readers skip the remainder of any older line that was partly overwritten.
 const END: &str = "{\"base\":";
 
 /// The spool's size limits, and its preallocated files for use on a full disk.
@@ -133,7 +133,7 @@ impl SpaceLimits {
 
     /// Preallocates any missing reserve files, as far as disk space allows.
     pub fn create_reserves(&self) {
-        // Earlier versions used a single reserve with this name.
+        // Remove the single reserve file that earlier versions used.
         let _ = files::remove(&self.data.join("reserve"));
         let missing = reserves(&self.data).filter(|path| !files::exists(path));
         for path in missing {
@@ -184,8 +184,8 @@ impl Spool {
     /// Writes a summary of the queued records to the preallocated reserve file. If the queue is
     /// more than half full, the summary also replaces the queued records.
     ///
-    /// Returns whether both the file and the queue have space left. During the grace period after
-    /// startup, a missing file is treated as having space.
+    /// Returns whether both the file and the queue have space left. Shortly after startup (until
+    /// `grace_until`), a missing file counts as having space.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -213,7 +213,7 @@ impl Spool {
     /// Frees space until the spool is within its size limit. `durable` is the sequence number of
     /// the current run's last synced record.
     pub(super) fn keep_within_limit(&self, durable: u64) {
-        // The lock keeps the writer from freeing space at the same time.
+        // Hold the lock so that the writer thread can't free space at the same time.
         let room = lock(&self.room);
         loop {
             match self.free_space(durable, room.limit) {
@@ -252,15 +252,15 @@ impl Spool {
         }
         match index.oldest_uncompacted(Some(self.epoch)).cloned() {
             None => self.drop_oldest(&mut index),
-            // The segment is not fully durable, so it has to wait for the next sync.
+            // Don't compact a segment that is not fully durable; wait for the next sync.
             Some(current) if current.base.epoch == self.epoch && current.last > durable => {
                 Ok(false)
             }
             Some(segment) => {
-                // After a failed sync, segments can overlap. No summary may cross another segment's
-                // boundary.
+                // Segments can overlap after a failed sync. Find the boundaries of the overlapping
+                // ones, because a summary must not span them.
                 let edges = index.edges_in(&segment);
-                // Summarising is slow, so release the index first.
+                // Unlock the index first, because summarising is slow.
                 drop(index);
                 self.summarise(&segment, edges)?;
                 Ok(true)

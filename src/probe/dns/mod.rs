@@ -136,7 +136,8 @@ fn ask_over_udp(
 /// Converts an I/O error from a UDP query into a probe failure. Returns `Err` instead if this host
 /// has run out of resources.
 fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<Failure, String> {
-    // For IPv6, this error means that the host has no address to send from.
+    // For IPv6, `AddrNotAvailable` means that this host has no source address, so report the target
+    // as unreachable.
     if addr.is_ipv6() && error.kind() == io::ErrorKind::AddrNotAvailable {
         let text = "this host has no IPv6 address to send from".to_string();
         return Ok(Failure { why: FailureKind::Unreachable, text });
@@ -146,7 +147,7 @@ fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<F
     }
     Ok(match failure_kind_of(error) {
         FailureKind::Timeout => datagram::timed_out(target),
-        // Windows reports a closed UDP port as a reset.
+        // Treat a reset as a refusal, because that is how Windows reports a closed UDP port.
         FailureKind::Refused | FailureKind::Reset => {
             Failure { why: FailureKind::Refused, text: "nothing listens on this UDP port".into() }
         }

@@ -1,6 +1,7 @@
-//! The heartbeat check, for jobs that report by HTTP request (a *call*) instead of being probed.
+//! The heartbeat check, for jobs that report by HTTP request (a *check-in*) instead of being
+//! probed.
 //!
-//! Calls arrive in the [`Inbox`], which has a [`tracker`] and a small state file for each
+//! Check-ins arrive in the [`Inbox`], which has a [`tracker`] and a small state file for each
 //! heartbeat. A "probe" only polls the tracker, so heartbeats produce ordinary results on an
 //! ordinary schedule. The prober brings a poll forward whenever the result is about to change.
 
@@ -24,7 +25,7 @@ use crate::sys::threads::lock;
 pub(crate) use tracker::Call;
 use tracker::{Moment, SavedState, Tracker};
 
-/// The state of all heartbeat targets whose HTTP requests this process receives.
+/// The state of all heartbeat targets whose check-ins this process receives.
 pub(crate) struct Inbox {
     /// The directory of the state files, which are named after the hashes of the secrets.
     dir: PathBuf,
@@ -52,7 +53,7 @@ struct Entry {
     is_saving: bool,
 }
 
-/// The result of a heartbeat request whose secret matches a target.
+/// The outcome of a check-in whose secret matches a heartbeat target.
 pub(crate) struct Receipt {
     pub target: Name,
     /// Whether the target's result has changed and should be recorded right away.
@@ -117,8 +118,8 @@ impl Inbox {
         }
     }
 
-    /// Passes a job's request to the heartbeat with this secret. Returns `None` if there is no such
-    /// heartbeat.
+    /// Passes a job's check-in to the heartbeat with this secret. Returns `None` if there is no
+    /// such heartbeat.
     pub fn receive(&self, hash: SecretHash, call: Call) -> Option<Receipt> {
         let mut table = lock(&self.table);
         let now = table.now();
@@ -127,8 +128,8 @@ impl Inbox {
         Some(Receipt { target: entry.target.clone(), has_news: entry.tracker.has_news() })
     }
 
-    /// Returns the time until a heartbeat should next be polled, or `None` if only a request from
-    /// the job can change its state.
+    /// Returns the time until a heartbeat should next be polled, or `None` if only a check-in can
+    /// change its state.
     pub fn next_change_in(&self, hash: SecretHash) -> Option<Duration> {
         let mut table = lock(&self.table);
         let now = table.now();
@@ -154,7 +155,8 @@ impl Inbox {
             table = lock(&self.table);
 
             let Some(entry) = table.entries.get_mut(&hash) else {
-                // The heartbeat was removed during the write, which may have recreated its file.
+                // The heartbeat was removed during the write. Delete its state file, which the
+                // write may have recreated.
                 drop(table);
                 let _ = files::remove(&self.path(hash));
                 return;
@@ -208,8 +210,8 @@ impl Inbox {
 /// zero.
 pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
     let failure = request.heartbeats.poll(heartbeat);
-    // Report zero attempts for a failure, because a timeout after any attempt would suggest that
-    // the agent has lost its network.
+    // Report zero attempts for a missed heartbeat. Otherwise it would look like a network timeout,
+    // and suggest that the agent is offline.
     let tries = u32::from(failure.is_none());
     Sample { failure, tries, ..start_sample(request.target, request.due) }
 }

@@ -49,7 +49,7 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeO
 /// The result of [`probe_once`].
 pub(crate) struct HttpResult {
     pub(crate) sample: Sample,
-    /// The reason why the target is considered up although its final page was not fetched.
+    /// An explanation for a successful result if a redirect was not followed.
     note: Option<String>,
     /// The last connection, which the caller must close.
     pub(crate) connection: Option<OpenConnection>,
@@ -91,8 +91,8 @@ pub(crate) fn probe_once(
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
     sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
-    // Set the DNS time, because managers take a local failure without one to mean that no name
-    // server responded.
+    // Set a DNS lookup time. Without one, managers would interpret a `Local` failure as "no name
+    // server responded".
     sample.phases.dns = Some(0);
     sample
 }
@@ -154,11 +154,12 @@ impl Chain<'_> {
         }
 
         match response.read_headers() {
-            // Some devices close the connection instead of ending their headers.
+            // Tolerate truncated headers, because some devices close the connection instead of
+            // sending the final blank line.
             Ok(()) | Err(MessageError::Truncated) => {}
             Err(error) => return self.fail(self.read_failure(error, "headers")),
         }
-        // Browsers and curl ignore an empty `Location`.
+        // Ignore an empty `Location`, as browsers and curl do.
         let location = response.headers.get("location").filter(|location| !location.is_empty());
         if let Some(location) = location.filter(|_| may_follow) {
             return self.navigation.redirect(status, location, &response.headers, clock::wall());
@@ -182,7 +183,8 @@ impl Chain<'_> {
         let mut certificate = Vec::new();
         if let Some(mut previous) = result.connection.take() {
             certificate = std::mem::take(&mut previous.connection.certificate);
-            // A device that serves one client at a time may be waiting for this side to close.
+            // Close the previous connection first, because a device that serves one client at a
+            // time may be waiting for that.
             previous.connection.graceful_close.abandon();
             previous.close(self.deadline.since(clock::mono()));
         }
@@ -193,7 +195,8 @@ impl Chain<'_> {
         result.sample.us += sample.us;
         result.connection = connection;
         if let Some(open) = &mut result.connection {
-            // Callers expect the target's own certificate, not that of a server it redirected to.
+            // Keep the first connection's certificate, because callers expect the target's own, not
+            // that of a server it redirected to.
             open.connection.certificate = certificate;
         }
 
@@ -201,8 +204,8 @@ impl Chain<'_> {
             return Ok(None);
         };
         if hop.address.host != target.address.host {
-            // The host name came from the server's redirect, so it may contain a secret from our
-            // request.
+            // Redact the message, because its host name came from the server's redirect and may
+            // contain a secret from our request.
             failure.text = redact(self.check, &failure.text);
         }
         let verdict = match failure.why {
@@ -242,7 +245,8 @@ impl Chain<'_> {
     /// Ends the probe because the current connection has failed.
     fn fail(&self, failure: Failure) -> Next {
         let failure = with_address(&self.navigation.endpoint(), failure);
-        // In TLS 1.3, a server demands a client certificate only after the client's handshake is done.
+        // Treat unsupported TLS after a redirect as if connecting had failed. In TLS 1.3, a missing
+        // client certificate is only reported after the client's handshake is done.
         if failure.why == FailureKind::Unsupported && self.navigation.is_redirected() {
             return Next::Finish(self.navigation.stop_at(Obstacle::UnsupportedTls, failure));
         }

@@ -31,7 +31,7 @@ pub(super) fn redact(check: &HttpCheck, text: &str) -> String {
     secrets.sort_unstable_by_key(|secret| usize::MAX - secret.len());
 
     let text = hide_all(text, &secrets);
-    // Servers differ in which characters they encode, so the decoded text is searched too.
+    // Also search the percent-decoded text, because servers differ in which characters they encode.
     let Some(decoded) = percent_decode_leniently(&text) else {
         return text;
     };

@@ -2,7 +2,8 @@
 
 use crate::model::PathEvidence;
 
-/// The smallest number of addresses or networks that are unlikely to fail together by chance.
+/// The number of addresses or networks that must stop responding together to indicate a network
+/// outage rather than a coincidence.
 pub(super) const WIDESPREAD_MIN: usize = 3;
 
 /// Whether the gateway or the ISP's router has replied to pings since the probe started.
@@ -17,7 +18,8 @@ pub(super) enum Reference {
     Silent,
 }
 
-/// Counts of the distinct addresses or networks that have stopped responding, or may still respond.
+/// Counts of the distinct addresses or networks that have stopped responding, and of those whose
+/// response is still pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
     /// The number of addresses or networks that have stopped responding since the most recent
@@ -61,21 +63,21 @@ pub(super) enum Verdict {
 
 /// Returns the cause of an unanswered probe. The first row that matches applies.
 ///
-/// | probed | response from | gateway | outer | silent | verdict |
+/// | probed address | response from | gateway | ISP's router | unresponsive hosts | cause |
 /// |---|---|---|---|---|---|
 /// | any | a public address | | | | target |
 /// | private | any host | | | | target |
-/// | any | no host | silent | | | LAN |
-/// | any | no host | missing | | three addresses, at least one private | LAN, as a guess |
+/// | any | no host | unresponsive | | | LAN |
+/// | any | no host | not found | | three addresses, at least one private | LAN (inferred) |
 /// | private | | | | | target |
-/// | public | | | silent | | line |
-/// | public | | | answers | three networks | line |
-/// | public | | | missing | three public addresses | line, as a guess |
+/// | public | | | unresponsive | | internet connection |
+/// | public | | | responds | three networks | internet connection |
+/// | public | | | not found | three public addresses | internet connection (inferred) |
 /// | public | | | | | target |
 ///
-/// "Line" is the internet connection. The verdict is [`Verdict::Wait`] while a pending response
-/// from a reference point or address could still change which row applies. Anchor targets take
-/// precedence over this table, but are evaluated by the manager.
+/// The verdict is [`Verdict::Wait`] while a pending response from a router or host could still
+/// change which row applies. Targets that the user has configured as connectivity indicators
+/// (anchors) take precedence over this table, but are evaluated by the manager.
 pub(super) fn decide(evidence: &Evidence) -> Verdict {
     if evidence.has_public_answer {
         return Verdict::Target;
@@ -108,8 +110,8 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
                 Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
             };
         }
-        // The router that replies may be on the customer's premises, so the internet connection
-        // could still be down beyond it.
+        // A reply from the ISP's router doesn't rule out an outage, because the router may be on
+        // the customer's premises. Decide by the number of unresponsive networks instead.
         Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
         Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
     };

@@ -35,8 +35,8 @@ pub(super) struct Held<T> {
     /// The brief network outage during which the probe started, if any. If there were two, this is
     /// the one that ended last.
     interruption: Option<Interruption>,
-    /// How many later results of the same target were waiting behind this one when the target was
-    /// last probed again.
+    /// The number of newer results that were queued behind this one when an extra probe of the
+    /// target was last requested.
     rechecked_at: Option<usize>,
 }
 
@@ -61,8 +61,8 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the start time of the earliest unanswered probe that started after `after` and whose
-    /// result is held back. Only probes of addresses in `scope` or farther away are considered.
+    /// Returns the earliest start time, later than `after`, of an unanswered probe whose result is
+    /// held back. Only probes of addresses in `scope` or farther away are considered.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -186,8 +186,8 @@ impl<T> PathMonitor<T> {
             }
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
             None => {
-                // If a later probe also overlapped the network outage, it says nothing about the
-                // target, so probe the target once more.
+                // No probe since the network outage has shown whether the target is up, so request
+                // another one, at most once per new result.
                 if held.rechecked_at != Some(later.len()) {
                     held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));

@@ -27,15 +27,16 @@ pub(crate) use peers::{Contact, Response};
 pub(crate) use reference::{HopPing, HopReply, Route};
 use reference::{Purpose, ReferencePoints};
 
-/// How long to wait for a response from other hosts.
+/// How long to wait for responses from the other hosts that are probed to test the network.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// Minimum time between evaluations, whose cost is proportional to the number of targets.
+/// Minimum time between evaluations of the network's state, each of which takes time proportional
+/// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// How often the network's state is evaluated while probe results are held back. It is also the
-/// minimum time between the requests that test the connections to managers.
+/// How often the network's state is evaluated while probe results are held back. This is also the
+/// minimum time between tests of the connections to managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the agent refrains from guessing that its internet connection is down after a manager
-/// has overruled such a guess.
+/// How long the agent stops inferring internet outages from unresponsive hosts after a manager has
+/// rejected such an inference.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// How often an ongoing network fault is recorded again. The interval must be under an hour,
 /// because a report reads only one hour of history from before its period.
@@ -57,8 +58,8 @@ pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub is_guessing: bool,
-    /// Whether the agent is withdrawing its guess that the internet connection is down, because a
-    /// manager has overruled it.
+    /// Whether the agent is retracting an inferred internet outage, because a manager has evidence
+    /// to the contrary.
     pub is_overruled: bool,
 }
 
@@ -119,8 +120,8 @@ struct Interruption {
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// The start time of the latest request whose response proved that this part of the network
-    /// (the LAN or the internet connection) works.
+    /// The start time of the latest request that got a response over this network segment (the LAN
+    /// or the internet connection).
     answered: Option<Mono>,
     fault: Option<Fault>,
     /// A suspected network fault, which will be declared unless a response arrives.
@@ -169,7 +170,8 @@ pub(crate) struct PathMonitor<T> {
     /// The earliest time at which the connections to managers may be tested again.
     query_at: Mono,
     wants_query: bool,
-    /// When the next evaluation is due, and the earliest time at which it may run.
+    /// When the network's state should next be evaluated, and the earliest time at which that is
+    /// allowed.
     evaluate_at: Option<Mono>,
     evaluate_not_before: Mono,
 }
@@ -224,8 +226,8 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the state of the target at `index`, and returns its held-back results. `is_evidence`
-    /// says whether probes of the target that now has this index can show that the network works.
+    /// Resets the state of the target at `index`, and returns its held-back results. Set
+    /// `is_evidence` if probes of the new target at this index can show that the network works.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -271,7 +273,8 @@ impl<T> PathMonitor<T> {
             return None;
         };
 
-        // After a failure, the address may no longer belong to this host, so classify it again.
+        // Reuse the address's scope only if the probe was answered. After a failure, the address
+        // may no longer be one of this host's own, so classify it again.
         let address = match peer.address {
             Some(address) if is_unchanged && response == Response::Answered => address,
             _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
@@ -314,8 +317,8 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Withdraws a guess that the internet connection is down, and makes no such guess for a while.
-    /// A manager requests this when other agents can't reach the same targets.
+    /// Retracts an internet outage that was inferred from unresponsive hosts, and infers no new one
+    /// for a while. A manager requests this when other agents can't reach the same targets either.
     pub fn overrule_guess(&mut self, now: Mono) {
         self.overruled_until = now.after(OVERRULED_FOR);
         if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
@@ -346,8 +349,8 @@ impl<T> PathMonitor<T> {
         }
         match ping.purpose {
             Purpose::Outer if has_replied => {
-                // If the outage was inferred from unresponsive hosts, the fault lies beyond this
-                // router, so a reply from the router doesn't end the outage.
+                // A reply from the ISP's router only ends an outage that was detected by pinging.
+                // An outage that was inferred from unresponsive hosts lies beyond that router.
                 let fault = self.line.fault.or(self.line.suspected);
                 if fault.is_some_and(|fault| is_measured(fault.evidence)) {
                     self.end_fault(AddressScope::Public, ping.sent, now);
@@ -428,11 +431,13 @@ impl<T> PathMonitor<T> {
         }
         part.recovered = now;
         if is_lan {
-            // Pings that were lost on the LAN are no evidence about the internet connection.
+            // Discard the missed pings to the ISP's router, because pings that were lost on the LAN
+            // reveal nothing about the internet connection.
             self.references.outer.count_from(now);
             self.line.suspected = None;
         }
-        // Testing the managers' connections also makes the agent reconnect to them without delay.
+        // Request a test of the connections to managers, so that the agent reconnects without
+        // delay.
         self.wants_query = true;
         self.report_findings(self.summary.findings.is_guessing);
     }
@@ -447,7 +452,7 @@ impl<T> PathMonitor<T> {
         address.scope == AddressScope::Public && self.reach.denial_reason(address.ip).is_none()
     }
 
-    /// Ensures that the pings that test the routers are still sent towards the address of a current
+    /// Replaces the destination of the TTL-limited router pings if it is no longer the address of a
     /// target or manager.
     fn choose_destination(&mut self) {
         self.peers.expire_contacts(self.line.answered.unwrap_or_default());
@@ -573,8 +578,8 @@ impl<T> PathMonitor<T> {
         }
 
         let mut worst_case = without_awaited_hosts(evidence);
-        // A suspected LAN failure must not cancel the suspicion that the internet connection is
-        // down, because that connection may take longer to recover.
+        // When judging the internet connection, assume that the LAN works. Otherwise a suspected
+        // LAN fault would hide a suspected internet fault, which may last longer.
         worst_case.has_lan_answer |= scope == AddressScope::Public;
         worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
         worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
@@ -650,7 +655,7 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Returns the state that a pinged router would reach if further pings had the same outcome as the
+/// Returns the state that a router would reach if all further pings had the same outcome as the
 /// latest one.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {

@@ -13,7 +13,8 @@ use crate::model::Mono;
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long an inactive manager or remote agent is remembered while other hosts keep responding.
+/// How long a manager or remote agent is remembered after the last contact with it, provided that
+/// other hosts keep responding.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
 /// Maximum number of managers and remote agents to track. A few are enough to distinguish an
 /// internet outage from a coincidence.
@@ -52,7 +53,8 @@ pub(super) struct TargetPeer {
     pub address: Option<Address>,
     /// The outcome of the latest probe, or `None` before the first one.
     pub latest: Option<Response>,
-    /// When the first and the latest of the consecutive unanswered probes started.
+    /// The start times of the first and the latest probe in the current streak of unanswered
+    /// probes.
     pub silent_since: Mono,
     pub failed_at: Mono,
     /// The number of consecutive unanswered probes that were attributed to the target.
@@ -74,7 +76,8 @@ struct ContactPeer {
 pub(super) struct Period {
     /// The start time of the latest request that any of the counted hosts answered.
     pub answered: Option<Mono>,
-    /// When the LAN or the internet connection last recovered. Earlier failures are outdated.
+    /// When the LAN or the internet connection last recovered. Failures before this time are
+    /// outdated.
     pub recovered: Mono,
     pub now: Mono,
 }
@@ -85,8 +88,8 @@ pub(super) struct Period {
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// The start time of the first failed probe since the last response from any host. Probes of
-    /// hosts that were already unresponsive count too.
+    /// The start time of the first probe that failed after the last response from any host,
+    /// including probes of hosts that were already unresponsive.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -136,9 +139,8 @@ impl Peers {
         self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
     }
 
-    /// Forgets inactive managers and remote agents. One counts as inactive if it had been silent
-    /// for [`CONTACT_LIFETIME`] at `answered`, the time of the latest response from a public
-    /// address.
+    /// Forgets the managers and remote agents whose last contact was at least [`CONTACT_LIFETIME`]
+    /// before `answered`, the time of the latest response from a public address.
     pub fn expire_contacts(&mut self, answered: Mono) {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
@@ -222,9 +224,9 @@ impl Peers {
         census
     }
 
-    /// Chooses targets whose response would show that the network works, among those in `scope` or
-    /// farther away. The search starts at index `start`, and prefers targets outside the networks
-    /// of the failed targets.
+    /// Chooses targets to probe in order to test the network, among those in `scope` or farther
+    /// away. The search starts at index `start`, and prefers networks in which no target has
+    /// failed.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -275,8 +277,8 @@ struct Count {
 }
 
 impl Count {
-    /// Adds a host that has failed since the most recent response from any host. Returns whether
-    /// the added host was still responsive at the time of that response.
+    /// Adds an unresponsive host. Returns whether it stopped responding only after the most recent
+    /// response from any host.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);
@@ -305,8 +307,8 @@ impl Count {
 
         let mut is_any_awaited = false;
         for ip in &self.awaited {
-            // If one port of a host doesn't respond, its other ports are unlikely to respond
-            // either.
+            // Don't wait for a host that is already unresponsive on another port, because it is
+            // unlikely to respond on this one.
             is_any_awaited = is_any_awaited || self.silent.iter().all(|(_, silent)| silent != ip);
             addresses.insert(*ip);
             networks.insert(network_of(*ip));

@@ -20,8 +20,8 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
-/// A router that misses this many pings in a row while still forwarding traffic is no longer used
-/// to test the network. Otherwise the next real outage of a target would be blamed on the network.
+/// Stop using a router to test the network once it has missed this many pings in a row while still
+/// forwarding traffic. Otherwise a target's next real outage would be blamed on the network.
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
@@ -167,11 +167,11 @@ pub(super) struct ReferencePoints {
     early_round_at: Mono,
     search: Option<Search>,
     /// The time after which any response from a public address starts a new search for the ISP's
-    /// router. `None` if the known route is up to date.
+    /// router, or `None` if no search is needed.
     search_at: Option<Mono>,
     search_delay: Duration,
-    /// If the last search for the ISP's router failed, the address towards which that search sent
-    /// its pings.
+    /// The ping destination that was used in the last search for the ISP's router, if that search
+    /// failed.
     failed_destination: Option<IpAddr>,
 }
 
@@ -235,15 +235,15 @@ impl ReferencePoints {
         self.outer.record_passage(sent);
     }
 
-    /// Returns whether to start searching for the ISP's router by pinging towards `address`, which
-    /// has just responded.
+    /// Returns whether to start searching for the ISP's router, with the responsive `address` as
+    /// the ping destination.
     pub fn wants_search(&self, address: IpAddr, now: Mono) -> bool {
         let Some(mut due) = self.search_at else {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // The last search towards this address failed, perhaps because the address is on the
-            // local network. Wait longer, so that other addresses are tried first.
+            // The last router search with this destination failed, perhaps because the address is
+            // on the local network. Wait longer, so that other addresses are tried first.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due
@@ -339,7 +339,8 @@ impl ReferencePoints {
                 self.gateway.record_reply(router, ping.sent);
                 return true;
             }
-            // Many routers delete their default route while the internet connection is down.
+            // Count "unreachable" as a reply from the gateway, because many routers delete their
+            // default route while the internet connection is down.
             HopReply::Unreachable(router) if route.has_gateway => {
                 self.gateway.record_reply(router, ping.sent);
                 return true;
@@ -357,8 +358,8 @@ impl ReferencePoints {
         self.outer.is_in_flight = false;
         let router = match reply {
             HopReply::TimeExceeded(router) => router,
-            // The provider has no route to this destination, but the internet connection itself
-            // works.
+            // Count "unreachable" from the ISP's router as a reply: the ISP has no route to this
+            // destination, but the internet connection works.
             HopReply::Unreachable(router) if self.outer.router == Some(router) => router,
             HopReply::Unreachable(_) | HopReply::Lost => {
                 self.outer.record_miss(ping.sent);
@@ -393,7 +394,7 @@ impl ReferencePoints {
             return;
         };
         if search.due.is_some() || search.destination != ping.destination {
-            // The ping belongs to a search that was abandoned.
+            // Ignore a ping that belongs to an abandoned router search.
             return;
         }
         match reply {
@@ -425,7 +426,8 @@ impl ReferencePoints {
         self.search_delay = (2 * self.search_delay).clamp(SEARCH_DELAY_MIN, SEARCH_DELAY_MAX);
     }
 
-    /// Ends the router search, because `ping` has reached the ISP's first router.
+    /// Saves the route and ends the search for the ISP's first router, which has just replied to
+    /// `ping`.
     fn adopt_route(&mut self, ping: &HopPing, gateway: Option<IpAddr>, outer: IpAddr) {
         self.route = Some(Route {
             outer_ttl: ping.ttl.into(),

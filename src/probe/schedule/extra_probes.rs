@@ -12,8 +12,8 @@ pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
 const WITNESS_SPACING: Duration = Duration::from_millis(200);
 
 impl Schedule {
-    /// Moves a target's next probe up to `at`, unless the extra connection could trigger a rate
-    /// limit on its port.
+    /// Brings a target's next probe forward to `at`, unless the extra connection could trigger a
+    /// rate limit on its port.
     pub fn bring_forward(&mut self, index: usize, at: Mono) {
         let Some(slot) = &mut self.slots[index] else {
             return;

@@ -32,7 +32,7 @@ use rate_limit::{PortLoad, Ports};
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
 /// The shortest period over which the first probes of new targets are spread. With many targets,
-/// the period grows to [`FIRST_APART`] times the number of targets.
+/// the period is [`FIRST_APART`] times their number.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
 /// The maximum delay with which a scheduled probe may start. A probe is skipped if its delay
@@ -79,8 +79,8 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether `due` is a time that this target reserved while connections to its port are slowed
-    /// down to let a firewall ban expire.
+    /// Whether `due` is a reserved time slot. Targets take turns to connect to a port while waiting
+    /// for a firewall ban to expire.
     has_turn: bool,
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
@@ -137,8 +137,8 @@ impl Schedule {
             added.push(target);
         }
 
-        // Emit the events for removed targets first, so that a renamed target's old name ends
-        // before its new name begins.
+        // Emit the events for removed targets before those for added ones, so that a renamed target
+        // never appears under both names at once.
         self.events.extend(old_slots.iter().flatten().map(|slot| ended_event(&slot.target)));
         let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
@@ -280,8 +280,8 @@ impl Schedule {
         self.ports.record(port, outcome, now)
     }
 
-    /// Resumes normal probing of a port that accepts connections again, and makes all of its
-    /// waiting targets due now.
+    /// Resumes normal probing of a port that accepts connections again. Targets that were waiting
+    /// for their turn become due immediately.
     fn end_backoff(&mut self, port: PortLoad, now: Mono) {
         for index in 0..self.slots.len() {
             let Some(slot) = &mut self.slots[index] else { continue };
@@ -354,7 +354,8 @@ impl Slot {
     fn new(target: Arc<Target>, spread: Duration, now: Mono) -> Slot {
         let is_loopback = target.address.is_loopback();
 
-        // Firewalls don't rate-limit a host's connections to itself.
+        // Don't track a rate limit for loopback targets, because firewalls don't limit a host's
+        // connections to itself.
         let port = if target.kind.uses_tcp() && !is_loopback {
             Some(PortLoad { id: host_no(&target.address), ..PortLoad::default() })
         } else {
@@ -416,8 +417,8 @@ impl Slot {
         if self.is_backing_off {
             return 0;
         }
-        // Extra probes that confirm a state change (rechecks) are more informative than retries, so
-        // they get the spare connections first.
+        // Reserve connections for rechecks (extra probes that confirm a state change) first,
+        // because they are more informative than retries.
         let budget = ports.budget(port, now).saturating_sub(self.target.recheck.times as usize);
         budget.min(self.target.retries as usize) as u32
     }
@@ -464,7 +465,7 @@ impl Slot {
     }
 }
 
-/// Returns a number that identifies a host, or one of its ports.
+/// Returns a hash that identifies a host, or a host and port.
 pub fn host_no(host: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     host.hash(&mut hasher);
@@ -489,7 +490,8 @@ fn has_same_probe(a: &Arc<Target>, b: &Arc<Target>) -> bool {
     adjusted == **b
 }
 
-/// Spreads names evenly over `range`, by taking the first 64 bits of their hash as a fraction of it.
+/// Maps a name to a deterministic offset within `range`, using the first 64 bits of its hash, so
+/// that targets are spread evenly.
 fn offset(name: &Name, range: Duration) -> Duration {
     let hash = u128::from(first_64_bits(&sha256(name.as_str().as_bytes())));
     Duration::from_micros(((hash * u128::from(micros(range))) >> 64) as u64)

@@ -28,9 +28,9 @@ pub(super) const BACKOFF: Duration = Duration::from_secs(16);
 /// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
 /// at full speed.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a port must keep failing before its probes slow down, if they normally exceed the
-/// firewall's rate limit. The delay exists because the user chose a short interval to measure short
-/// outages precisely.
+/// How long a frequently probed port (one whose probes exceed the firewall's rate limit) must keep
+/// failing before its probes slow down. Slowing down sooner would defeat the purpose of a short
+/// interval, which is to measure short outages precisely.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
 /// How long probes are slowed down when a port's rate limit is first detected. The duration doubles
 /// each time the limit is detected again.
@@ -40,7 +40,7 @@ const PACED_MAX: Duration = Duration::from_secs(86_400);
 /// How a port responded to a probe's attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectOutcome {
-    /// The port accepted the connection, or the port was closed and is expected to be.
+    /// The port accepted the connection, or was closed as the check expects.
     Accepted,
     Refused,
     Failed,
@@ -250,9 +250,9 @@ impl Ports {
         true
     }
 
-    /// Records an outcome other than a refusal for a port that is probed too rarely to reach a rate
-    /// limit. Such a port needs an entry only while it has had a refusal or an extra connection
-    /// within the firewall's counting window.
+    /// Records a connection attempt that was not refused, for a port that is probed too rarely to
+    /// reach a rate limit. The port's entry is removed unless it had a refusal or an extra
+    /// connection within the firewall's counting window.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;
@@ -267,7 +267,8 @@ impl Ports {
             return;
         }
         self.0.remove(&load.id);
-        // Release the memory, because every port may have had an entry just after startup.
+        // Free the empty map's memory, because just after startup it may have grown to hold every
+        // port.
         if self.0.is_empty() {
             self.0.shrink_to_fit();
         }

@@ -30,8 +30,12 @@ impl InteractiveConnection {
     ///
     /// # Errors
     ///
-    /// The kind is [`FailureKind::Dns`] if the host has no address, [`FailureKind::Timeout`],
-    /// [`FailureKind::Local`] if this host is out of resources, or otherwise [`FailureKind::Refused`].
+    /// The failure's kind is:
+    ///
+    /// - [`FailureKind::Dns`] if the host has no address.
+    /// - [`FailureKind::Timeout`] if the attempt timed out.
+    /// - [`FailureKind::Local`] if this host is out of resources.
+    /// - [`FailureKind::Refused`] in all other cases.
     pub fn connect(
         address: &HostPort,
         family: Family,
@@ -87,7 +91,7 @@ impl InteractiveConnection {
                     .allow_greeting()
                     .close_within(timeout);
             }
-            // The connection ends even if the shutdown fails.
+            // Ignore errors, because the connection is closed even if the shutdown fails.
             None => drop(self.connection.shutdown()),
         }
     }
@@ -105,8 +109,9 @@ mod local {
 
     const STACK_BYTES: usize = 64 * 1024;
 
-    /// Connects on another thread, because the call blocks for as long as the server's backlog is
-    /// full. The socket is returned as a `TcpStream`, which reads and writes it the same way.
+    /// Connects to a Unix socket on another thread, because `connect` blocks for as long as the
+    /// server's backlog is full. The socket is wrapped in a `TcpStream`, whose reads and writes
+    /// work on any stream socket.
     pub fn connect(path: &str, until: Mono) -> io::Result<TcpStream> {
         let (sender, done) = mpsc::channel();
         let path = path.to_string();

@@ -27,8 +27,8 @@ use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
-/// The connect timeout for targets that use the default script timeout. It is shorter than the
-/// script timeout, so that an unreachable host is detected as quickly as it is without a script.
+/// The connect timeout for targets that have a script and use its default timeout. It is shorter
+/// than that timeout, so that adding a script doesn't delay the detection of an unreachable host.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A callback that probes the target's current addresses. Its argument is the time at which the
@@ -93,7 +93,7 @@ pub(super) fn repeat_if_moved(
         return Ok((sample, open));
     }
 
-    // A fresh DNS lookup is worth waiting for only if the probe failed.
+    // Wait for a fresh DNS lookup only if the probe failed.
     let has_failed = !sample.ok() || sample.phases.connect.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
@@ -130,13 +130,15 @@ pub fn probe_once(
         return Ok((sample, open));
     }
 
-    // The server has ended this connection, so it needs no graceful close.
+    // Try again only if the server rejected the offered ciphers. It has then ended the connection,
+    // so no graceful close is needed.
     if open.take_if(|open| open.connection.is_offer_refused).is_none() {
         return Ok((sample, open));
     }
     let (second, open) = probe.attempt(0, Offer::Full)?;
     let tries = sample.tries + second.tries;
-    // If the second connection failed, keep the result of the refused handshake.
+    // Use the second attempt's result only if it connected. Otherwise report the first attempt's
+    // rejected TLS handshake.
     if open.is_some() {
         sample = Sample { at: sample.at, late_us: sample.late_us, ..second };
     }
@@ -293,7 +295,8 @@ fn run_script(
                 sample.tls = details.map(Box::new);
 
                 runner.step_done(established);
-                // An HTTP check goes on to use the connection after its script.
+                // For an HTTP check, the handshake is never the last step, because the request
+                // follows it.
                 let is_last = target.kind == CheckKind::Tcp
                     && runner.next(established) == Ok(RunnerStep::Done);
                 evaluate_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
@@ -336,8 +339,8 @@ fn send(
         return Ok(());
     };
 
-    // A server that refuses a client may close immediately. Its last message is more informative
-    // than the resulting send error.
+    // If sending failed, look for a final message from the server. A server that refuses a client
+    // may close immediately, and its message is more informative than the send error.
     match connection.receive() {
         Ok(last) if !last.is_empty() => {
             runner.record_received(&last);
@@ -364,7 +367,8 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
         Err(error) if failure_kind_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
             runner.record_closed();
-            // An unexpected reply is more informative than the error that ended the connection.
+            // Prefer reporting an unexpected reply, because it is more informative than the error
+            // that ended the connection.
             match runner.next(clock::mono()) {
                 Err(failure) if failure.why == FailureKind::Mismatch => Err(failure),
                 _ => Err(io_failure("read", &error)),

@@ -19,7 +19,8 @@ use crate::sys::threads::{self, lock};
 /// How long a probe's own thread waits for the connection to close. The wait is also limited to a
 /// quarter of the probe interval.
 pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
-/// The time limit for closing. Some servers look up the client's name before they greet it.
+/// The time limit for closing a connection. It allows for servers that look up the client's name
+/// before sending their greeting.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of connections that may be closing in the background, in total and per server.
 /// Any further connections are dropped after [`CLOSE_WAIT`].
@@ -46,7 +47,7 @@ pub struct OpenConnection {
     pub connection: Connection,
     addr: SocketAddr,
     connect_time: Duration,
-    /// How long to wait for a greeting; `None` if none is expected.
+    /// When to stop waiting for the server's greeting, or `None` if no greeting is expected.
     greeting_deadline: Option<Mono>,
     stage: CloseStage,
     drained: usize,
@@ -88,8 +89,7 @@ impl OpenConnection {
         }
     }
 
-    /// Marks this as possibly the first connection to the server, so that closing waits briefly for
-    /// a greeting.
+    /// Makes closing wait briefly for a greeting, in case this server turns out to send one.
     pub fn allow_greeting(mut self) -> OpenConnection {
         let wait = if GREETING_PORTS.contains(&self.addr.port()) {
             CLOSE_TIMEOUT
@@ -179,7 +179,7 @@ impl OpenConnection {
         match leave.next_step() {
             CloseStep::Send(bytes) => {
                 // Extend the deadline, which may have passed by now, because this is the only
-                // chance to send these bytes.
+                // chance to send the message that ends the session.
                 stream.deadline = clock::mono().after(CLOSE_WAIT);
                 self.connection.send(&bytes)
             }

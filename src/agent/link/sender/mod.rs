@@ -111,8 +111,8 @@ impl Sender {
 
         if lock(&self.session.shared).resumed && !self.has_resumed {
             self.has_resumed = true;
-            // Resend every target's state, because the manager's `resume` may have moved the
-            // current run to a new epoch.
+            // Resend every target's state, because handling the manager's `resume` message may have
+            // changed the epoch ID of the current records.
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
@@ -142,14 +142,15 @@ impl Sender {
         if !lock(&self.session.shared).flow.start_probe(now) {
             return None;
         }
-        // Record 0 doesn't exist, so the manager has no checksum to look up.
+        // Ask about record 0, which doesn't exist, so that the manager can reply without looking up
+        // a checksum.
         Some((self.session.epoch(), 0).into())
     }
 
     /// Returns when to call [`Sender::fill`] again if no notification arrives first.
     pub fn wake_at(&self) -> Mono {
         if self.reported_trouble {
-            // While the disk is failing there are no writes to trigger a notification, so poll.
+            // Poll while the disk is failing, because there are then no writes to wake this thread.
             return self.next_keepalive.min(self.last_polled.after(FLUSH_DEFAULT));
         }
         if !self.has_resumed {
@@ -193,8 +194,8 @@ impl Sender {
         }
 
         let has_pending_states = self.states.has_pending();
-        // Flow control measures the link by acknowledgements, and only records are acknowledged, so
-        // states must be interleaved with records.
+        // Interleave records with the target states. Flow control relies on acknowledgements, and
+        // only records are acknowledged.
         if !has_pending_states || unmarked > window / 2 {
             let records = self.push_records(window, out);
             if records.is_some() {
@@ -227,9 +228,8 @@ impl Sender {
     fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
-        // Managers store runs in the order of arrival. The current run, which is listed last, must
-        // therefore wait until all earlier runs have been announced and the manager has reported
-        // its position in each of them.
+        // Hold back the agent's current run until the manager has reported its position in every
+        // earlier run, because managers store runs in the order in which they arrive.
         let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {
@@ -239,8 +239,8 @@ impl Sender {
                 return None;
             }
             let Some(sent) = lock(&self.session.shared).sent.get(&range.epoch).copied() else {
-                // We don't know which records of this epoch the manager has, so ask the manager
-                // unless we have already asked.
+                // Ask the manager which records of this epoch it has, unless it has been asked
+                // already.
                 if !self.announced.contains(&range.epoch) {
                     self.next_keepalive = clock::mono();
                 }

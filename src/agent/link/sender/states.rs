@@ -50,9 +50,10 @@ impl StateQueue {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Queues changed target states, and starts a new pass over all targets if one is due. After
-    /// the first call, returns `false` without doing anything if it is too early or there is no
-    /// backlog.
+    /// Queues changed target states, and starts a new pass over all targets if one is due.
+    ///
+    /// Returns `false` and does nothing if no refresh is due or there is no backlog of records. The
+    /// first call always refreshes.
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
@@ -85,8 +86,8 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // The manager treats these states as newer than all records up to `seq`, so the state of
-        // every target that has changed by then must be sent or queued.
+        // Queue all other changed targets too, because the manager assumes that the states it
+        // receives reflect every record up to `seq`.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
@@ -99,8 +100,8 @@ impl StateQueue {
         (seq, targets)
     }
 
-    /// Queues the targets that have changed up to `seq`. In `changed`, each target has a flag that
-    /// marks its change as urgent. Targets without the flag join the current pass over all targets.
+    /// Queues the targets that have changed up to sequence number `seq`. Those paired with `true`
+    /// in `changed` are urgent; the rest join the current pass over all targets.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

@@ -31,9 +31,9 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// Once a manager has this many forks (splits of a run), no more are created merely to resend
-/// records that it lacks. The remaining forks are reserved for snapshot restores, which end the
-/// session if no fork is available.
+/// The number of forks (new epoch IDs for existing records) above which none is created merely to
+/// resend records to a manager. The rest are reserved for snapshot restores, which would otherwise
+/// end the session.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
 /// State shared by a session's reader and writer threads.
@@ -141,7 +141,8 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
             Message::Overrule => {
-                // A read-only manager must not influence the results.
+                // Ignore the request from a read-only manager, which must not influence probe
+                // results.
                 if self.rights >= Rights::Own {
                     self.agent.prober.overrule_guess();
                 }
@@ -199,14 +200,15 @@ impl Session {
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
-        // A cursor of 0 during a search means that the manager's disk has failed. The manager then
-        // stores nothing, and repeats the comparison in its next session.
+        // Abandon the search for diverging records if the manager's cursor is 0, which means that
+        // its disk has failed. The manager then stores nothing, and compares again in its next
+        // session.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
             _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
         };
-        // Older managers send no checksums, in which case there is nothing to compare.
+        // Skip the checksum comparison for older managers, which send no checksums.
         let record_to_compare = if search.next().is_some() { cursor.record } else { None };
         if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
@@ -220,8 +222,9 @@ impl Session {
         }
 
         // A snapshot restore never changes a run's first record. If even that record differs, the
-        // manager must have stored a gap or summary for records that the agent deleted and later
-        // recovered, for example after a power cut. This can affect any number of runs at once.
+        // manager has a gap or summary for records that the agent deleted and later recovered, for
+        // example after a power cut. This can affect many runs at once, so resend such records only
+        // while there are forks to spare.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
         let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
@@ -262,8 +265,8 @@ impl Session {
             return Ok(());
         }
         let sent = lock(&self.shared).sent.get(&epoch).copied();
-        // After a power failure, the manager may have more records of an earlier run than survived
-        // on this host.
+        // For earlier runs, tolerate an acknowledgement of more records than were sent. After a
+        // power failure, the manager may have more records than survived on this host.
         let is_earlier = epoch != self.epoch();
         let Some(sent) = sent.filter(|sent| seq <= *sent || is_earlier) else {
             let sent = sent.unwrap_or(0);
@@ -353,9 +356,9 @@ impl Agent {
         lock(&self.managers).parts(serial, runs)
     }
 
-    /// Returns the runs from which the session's manager may be missing records, oldest first and
-    /// always ending with the current run. The flag is set if some runs were omitted so that the
-    /// list fits in a keepalive.
+    /// Returns the agent's runs from which the session's manager may be missing records, oldest
+    /// first and always ending with the current run. Also returns whether the list was truncated to
+    /// fit in a keepalive.
     pub(crate) fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);

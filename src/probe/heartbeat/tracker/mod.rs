@@ -1,18 +1,18 @@
-//! Determines a heartbeat's state from the job's check-ins (calls of its URL) and the elapsed time.
+//! Determines a heartbeat's state from the job's check-ins (HTTP requests) and the elapsed time.
 //! This module does no I/O.
 //!
-//! A call is due one period after the previous one, and is missed after a further grace time:
+//! A check-in is due one period after the previous one, and is missed after a further grace time:
 //!
 //! ```text
-//! call              due              deadline
+//! check-in          due              deadline
 //!  |---- period ---->|---- grace ---->|
 //!        Early              Late           Missed
 //! ```
 //!
-//! A missing call is only the job's fault if this process could have received it. The tracker is
-//! polled regularly, and assumes that the process was listening between any two closely spaced
+//! A missing check-in is only the job's fault if this process could have received it. The tracker
+//! is polled regularly, and assumes that the process was listening between any two closely spaced
 //! polls. If the process was not listening at the due time or at the deadline, the state becomes
-//! unknown at the deadline, and the job gets another period and grace time in which to call.
+//! unknown at the deadline, and the job gets another period and grace time in which to check in.
 
 use std::time::Duration;
 
@@ -25,8 +25,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// If the wall clock is changed by more than this, the saved start time of the heartbeat's period
-/// is corrected.
+/// The largest wall clock change that is tolerated without correcting the saved start of the
+/// heartbeat's period.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -37,7 +37,7 @@ pub(super) struct Moment {
     pub steady: Mono,
 }
 
-/// The event that a monitored job reports in a heartbeat request.
+/// The event that a monitored job reports when it checks in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Call {
     /// The job has started. This has no effect on the heartbeat's state.
@@ -48,24 +48,24 @@ pub(crate) enum Call {
 }
 
 words! {
-    /// The event that started the current wait for the job's next heartbeat.
+    /// The event that started the current wait for the job's next check-in.
     pub enum Origin {
         Created = "created",
         Success = "success",
         Failure = "failure",
-        /// A deadline passed, but the job may have sent its heartbeat while this process was not
+        /// A deadline passed, but the job may have tried to check in while this process was not
         /// listening.
         Unobserved = "unobserved",
     }
 }
 
 words! {
-    /// How far the wait for the job's next heartbeat has progressed.
+    /// How overdue the job's next check-in is, if at all.
     pub enum Phase {
         Early = "early",
-        /// The heartbeat is overdue, and this process was listening when it became due.
+        /// The check-in is overdue, and this process was listening when it became due.
         Late = "late",
-        /// The heartbeat is overdue, but this process was not listening when it became due.
+        /// The check-in is overdue, but this process was not listening when it became due.
         Excused = "excused",
         Missed = "missed",
     }
@@ -76,7 +76,7 @@ words! {
 pub(super) struct SavedState {
     origin: Origin,
     phase: Phase,
-    /// When the wait for the next heartbeat started.
+    /// When the wait for the job's next check-in started.
     since: Wall,
     /// The exit code that came with the latest failure.
     exit_code: Option<i64>,
@@ -89,13 +89,13 @@ object_fields!(SavedState: origin, phase, since, exit_code);
 pub(super) struct Tracker {
     heartbeat: Heartbeat,
     state: SavedState,
-    /// When the wait for the next heartbeat started, on the monotonic clock. If the wait began
+    /// When the wait for the job's next check-in started, on the monotonic clock. If the wait began
     /// before the agent restarted, this is the time at which the saved state was loaded.
     steady_since: Mono,
-    /// Whether the wait for the next heartbeat began before the agent restarted, in which case it
-    /// must be timed with the wall clock.
+    /// Whether the wait for the job's next check-in began before the agent restarted, in which case
+    /// it must be timed with the wall clock.
     is_restored: bool,
-    /// How long the tracker had been waiting for a heartbeat at the previous poll, or `None` before
+    /// How long the tracker had been waiting for a check-in at the previous poll, or `None` before
     /// this process's first poll.
     polled_age: Option<Duration>,
     /// Whether the job has reported a failure since the previous poll.
@@ -106,7 +106,7 @@ pub(super) struct Tracker {
 
 impl Tracker {
     /// Creates a tracker that resumes from `saved`. Without saved state, it starts waiting for the
-    /// job's first request.
+    /// job's first check-in.
     pub fn new(heartbeat: Heartbeat, saved: Option<SavedState>, now: Moment) -> Tracker {
         let initial = SavedState {
             origin: Origin::Created,
@@ -130,7 +130,7 @@ impl Tracker {
     }
 
     /// Applies a new period or grace time. The next poll uses the new settings to decide whether
-    /// the heartbeat is overdue.
+    /// the job's check-in is overdue.
     pub fn reconfigure(&mut self, heartbeat: Heartbeat, now: Moment) {
         self.heartbeat = heartbeat;
         let age = self.age(now);
@@ -161,8 +161,8 @@ impl Tracker {
         self.advance(has_listener, now);
         self.has_news = false;
         if std::mem::take(&mut self.has_unreported_failure) {
-            // If the job reported a success right after the failure, report the failure now and the
-            // success at the next poll.
+            // If the job reported a failure and then a success between two polls, return the
+            // failure now and the success at the next poll.
             self.has_news = self.state.origin != Origin::Failure;
             return Some(self.reported_failure());
         }
@@ -178,14 +178,13 @@ impl Tracker {
         Some(Failure { why: FailureKind::Local, text: unknown_because.to_string() })
     }
 
-    /// Returns whether a request from the job has changed the heartbeat's result since the previous
-    /// poll.
+    /// Returns whether a check-in has changed the heartbeat's result since the previous poll.
     pub fn has_news(&self) -> bool {
         self.has_news
     }
 
     /// Returns the time until a poll would change the heartbeat's state, or `None` if only a
-    /// request from the job can change it.
+    /// check-in can change it.
     pub fn next_change_in(&self, now: Moment) -> Option<Duration> {
         if self.has_news {
             return Some(Duration::ZERO);
@@ -202,7 +201,7 @@ impl Tracker {
         self.state.origin == Origin::Failure || self.state.phase == Phase::Missed
     }
 
-    /// Returns how long the tracker has been waiting for the next heartbeat.
+    /// Returns how long the tracker has been waiting for the job's next check-in.
     fn age(&self, now: Moment) -> Duration {
         let steady_age = now.steady.since(self.steady_since);
         if self.is_restored {

@@ -8,7 +8,7 @@ pub(super) const DECLARATION_BYTES_MAX: usize = 1024;
 const NAME_BYTES_MAX: usize = 40;
 
 const UTF8_NAMES: [&str; 2] = ["utf-8", "utf8"];
-/// Browsers decode all of these as Windows-1252, which extends Latin-1.
+/// Character set names that browsers decode as Windows-1252, which extends Latin-1.
 const LATIN1_NAMES: [&str; 10] = [
     "iso-8859-1",
     "iso8859-1",
@@ -64,7 +64,7 @@ impl Charset {
     }
 }
 
-/// Encodes text as Latin-1, or returns `None` if it has other characters.
+/// Encodes text as Latin-1, or returns `None` if it contains characters outside that set.
 pub(super) fn encode_latin1(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     for character in text.chars() {

@@ -132,8 +132,8 @@ pub(super) fn examine<S: BufRead>(
         _ => Ok(()),
     };
     match charset {
-        // A match is conclusive in any character set, but text that was not found may just be
-        // encoded differently.
+        // With an unsupported character set, report the result as unknown if it depends on text not
+        // being found, because the text may just be encoded differently.
         Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
             Err(unknown(&format!("its character set is {}", redact(check, &name))))
         }
@@ -144,8 +144,8 @@ pub(super) fn examine<S: BufRead>(
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {
     for coding in headers.list("content-encoding").chain(headers.list("transfer-encoding")) {
         let coding = String::from_utf8_lossy(coding);
-        // Some servers wrongly put a character set in `Content-Encoding`. Browsers ignore such
-        // values, and so do we.
+        // Ignore a character set in `Content-Encoding`, as browsers do. Some servers wrongly put
+        // one there.
         let harmless = ["identity", "chunked", "none", "utf-8"];
         if !harmless.iter().any(|name| coding.eq_ignore_ascii_case(name)) {
             let coding = brief_text(&redact(check, &coding), "");

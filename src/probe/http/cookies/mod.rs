@@ -97,7 +97,7 @@ fn has_expired(header: &str, now: Wall) -> bool {
     if let Some(seconds) = attribute(header, "max-age").and_then(|text| text.parse::<i64>().ok()) {
         return seconds <= 0;
     }
-    // Many servers write the date as `01-Jan-1970`.
+    // Replace dashes with spaces, because many servers write the date as `01-Jan-1970`.
     let date = attribute(header, "expires").unwrap_or_default().replace('-', " ");
     parse_http_date(&date).is_some_and(|expires| expires <= now)
 }

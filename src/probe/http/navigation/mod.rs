@@ -18,15 +18,14 @@ use crate::net::http::message::Headers;
 use crate::net::http::reply::reason_phrase;
 
 pub(super) const REDIRECTS_MAX: usize = 10;
-/// Maximum length of a URL in a message, which leaves room for the rest of the reason.
+/// Maximum length of a URL in a failure message, which leaves room for the rest of the text.
 const SHOWN_URL_BYTES_MAX: usize = 100;
 /// The headers that are sent unless the check overrides them. They ask for an uncompressed body,
 /// because the probe can't search a compressed one.
 const DEFAULT_HEADERS: [(&str, &str); 3] =
     [("User-Agent", "tcpmon"), ("Accept", "*/*"), ("Accept-Encoding", "identity")];
 
-/// The result of an HTTP check. On success, it holds an explanation if the probe stopped before the
-/// final page.
+/// The result of an HTTP check. A success carries an explanation if a redirect was not followed.
 pub(super) type Verdict = Result<Option<String>, Failure>;
 
 /// What the probe does after a response.
@@ -115,8 +114,9 @@ impl<'a> Navigation<'a> {
     pub(super) fn endpoint(&self) -> HostPort {
         let own = &self.target.address;
         let url = self.url();
-        // A server builds its redirects from the `Host` header, which may name a different port
-        // than the one the server listens on.
+        // If the URL matches the check's `Host` header, connect to the target's own address.
+        // Servers build redirects from that header, which may name a port that they don't listen
+        // on.
         let is_announced = self
             .check
             .header("host")
@@ -130,7 +130,8 @@ impl<'a> Navigation<'a> {
         if is_same_host(host, &own.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
             return url.address.clone();
         }
-        // A server behind a load balancer redirects to the site's public port, not to its own.
+        // Map the scheme's default port to the target's own port, because a server behind a load
+        // balancer redirects to the site's public port.
         if url.is_secure == self.start.is_secure && url.has_default_port() {
             return own.clone();
         }
@@ -156,9 +157,9 @@ impl<'a> Navigation<'a> {
         Some(Step::Tls(tls))
     }
 
-    /// Returns whether the custom headers may be sent to the current URL. The URL must have the
-    /// original host, and must either use TLS or have the same port as the original unencrypted
-    /// URL.
+    /// Returns whether the check's custom headers, which may contain secrets, may be sent to the
+    /// current URL. The host must be the original one. Plain HTTP is allowed only if the original
+    /// URL also used it, on the same port.
     fn may_send_secrets(&self) -> bool {
         let Some(url) = &self.redirected else { return true };
         let is_own_host = self.own_names().iter().any(|name| is_same_host(name, &url.address.host));
@@ -194,7 +195,8 @@ impl<'a> Navigation<'a> {
         let method = self.method();
         let body = match &self.check.request_body {
             Some(body) if !self.is_rewritten => Some(body.expose().as_bytes()),
-            // Servers require a `Content-Length` header for these methods.
+            // Send an empty body, because servers require a `Content-Length` header for these
+            // methods.
             _ if matches!(method, "POST" | "PUT" | "PATCH") => Some(&[][..]),
             _ => None,
         };
@@ -263,7 +265,7 @@ impl<'a> Navigation<'a> {
             return Next::Finish(self.refuse(status, &destination, Obstacle::OtherHost));
         }
 
-        // Browsers and curl change the method in these cases (RFC 9110, section 15.4).
+        // Change the method to GET in the same cases as browsers and curl (RFC 9110, section 15.4).
         self.is_rewritten |= match self.method() {
             "GET" | "HEAD" => false,
             "POST" => matches!(status, 301..=303),
@@ -327,8 +329,8 @@ impl<'a> Navigation<'a> {
         Err(failure)
     }
 
-    /// Like [`Navigation::explain`], but also notes if the examined body came from a redirect
-    /// response.
+    /// Like [`Navigation::explain`], adds the followed redirects to the text of `failure`. Also
+    /// mentions the status if the examined body belonged to a redirect response.
     pub(super) fn explain_content(&self, status: u16, mut failure: Failure) -> Failure {
         if status / 100 == 3 {
             failure.text += &format!(" (the response is {})", describe_status(status));
@@ -363,7 +365,8 @@ fn mismatch(text: String) -> Failure {
     Failure { why: FailureKind::Mismatch, text }
 }
 
-/// Formats a status with its standard reason phrase. The server's own phrase could be any text.
+/// Formats a status with its standard reason phrase, rather than the server's, which could be any
+/// text.
 fn describe_status(status: u16) -> String {
     format!("{status} {}", reason_phrase(status)).trim_end().to_string()
 }
@@ -389,7 +392,7 @@ fn is_same_host(left: &Host, right: &Host) -> bool {
     normalize(left) == normalize(right)
 }
 
-/// Like [`is_same_host`], but ignores a leading `www.`.
+/// Returns whether two hosts are equal according to [`is_same_host`], ignoring a leading `www.`.
 fn is_same_site(left: &Host, right: &Host) -> bool {
     let left = normalize(left);
     let right = normalize(right);

@@ -15,8 +15,8 @@ use http_framing::ResponseDecoder;
 
 /// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
-/// The first word of failure messages such as `returned 502 Bad Gateway`. These messages form a
-/// sentence when the server's address is prepended. See [`with_address`].
+/// The first word of failure messages such as `returned 502 Bad Gateway`, which form a sentence
+/// once [`with_address`] prepends the server's address.
 const RETURNED: &str = "returned";
 
 /// The action that the caller must perform next.
@@ -203,8 +203,8 @@ impl<'s> ScriptRunner<'s> {
         Err(self.mismatch(expect, &format!("got {} within {waited}", excerpt(response))))
     }
 
-    /// Builds the failure for a wrong response. An HTTP or PostgreSQL error is described in the
-    /// terms of its protocol, and anything else by `outcome`.
+    /// Builds the failure for an unexpected response. HTTP and PostgreSQL errors get a
+    /// protocol-specific message; for anything else, `outcome` describes what was received.
     fn mismatch(&self, expect: &Expect, outcome: &str) -> Failure {
         match http_error(expect, &self.response).or_else(|| postgres_error(&self.response)) {
             Some(text) => Failure { why: FailureKind::Mismatch, text },
@@ -240,7 +240,8 @@ fn http_error(expect: &Expect, response: &[u8]) -> Option<String> {
 fn postgres_error(reply: &[u8]) -> Option<String> {
     let reply =
         reply.strip_prefix(crate::net::graceful_close::POSTGRES_AUTHENTICATED).unwrap_or(reply);
-    // The length is followed by fields, each a type letter and a NUL-terminated string.
+    // Skip the message type and length. Each field after them is a type letter and a NUL-terminated
+    // string.
     let fields = reply.strip_prefix(b"E\0\0")?.get(2..)?.split(|byte| *byte == 0);
     let code = fields.clone().find_map(|field| field.strip_prefix(b"C"))?;
     let message = fields.clone().find_map(|field| field.strip_prefix(b"M"))?;
@@ -264,7 +265,8 @@ fn expected_statuses(expect: &Expect) -> Option<String> {
             codes.push(format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii())));
         }
     }
-    // The HTTP preset lists each status twice, for HTTP/1.1 and HTTP/1.0.
+    // Require exactly two patterns per status, because the HTTP preset lists each for both HTTP/1.1
+    // and HTTP/1.0.
     if codes.is_empty() || !expect.anywhere.is_empty() || expect.start.len() != 2 * codes.len() {
         return None;
     }

@@ -8,7 +8,7 @@
 
 use std::collections::VecDeque;
 
-/// Maximum number of bytes to buffer of a header or chunk-size line. The lines that affect decoding
+/// Maximum number of buffered bytes per header or chunk-size line. The lines that affect decoding
 /// are typically shorter than 100 bytes.
 const LINE_BYTES_MAX: usize = 4096;
 
@@ -56,7 +56,8 @@ impl ResponseDecoder {
     /// Records bytes sent to the server, which may start a new request.
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
-            // The sent bytes may be the request body that a `100 Continue` response asked for.
+            // Data that isn't a new request may be the body that a `100 Continue` asked for, so
+            // mark any interim response as outdated.
             self.is_stale |= self.is_interim();
             return;
         };
@@ -194,7 +195,8 @@ impl ResponseDecoder {
     /// Processes one byte of the status line, the headers or the trailer.
     fn read_header_byte(&mut self, byte: u8, output: &mut Vec<u8>) {
         self.head_len += 1;
-        // A line that starts with whitespace continues the previous header.
+        // Parse the buffered header unless the next line starts with whitespace, which makes it a
+        // continuation.
         if self.line.ends_with(b"\n") && !matches!(byte, b' ' | b'\t') {
             self.parse_header();
             self.line.clear();
