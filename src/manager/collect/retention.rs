@@ -31,14 +31,14 @@ use crate::sys::threads::lock;
 /// segments can be deleted.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum number of isolated failures, per target and half hour, whose end time is preserved when
-/// results are compacted into summaries.
+/// Maximum number of isolated probe failures, per target and half hour, that keep their exact end
+/// time when results are compacted into summaries.
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are removed to make space for new ones.
 /// Until then, the agents can be expected to hold the new records.
 const DISK_FULL_GRACE: Duration = Duration::from_secs(24 * 3600);
-/// Time between deletions on a full disk. Other programs may take the freed space, so only one
-/// segment is deleted at a time.
+/// Time between segment deletions on a full disk. Segments are deleted one at a time, because other
+/// programs may take the freed space.
 const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The disk usage of one agent, across all IDs that it has connected with.
@@ -53,7 +53,7 @@ impl Shared {
         Arc::clone(lock(&self.histories).entry(id).or_default())
     }
 
-    /// Opens the history of an agent that has connected. An open history is reopened.
+    /// Opens the history of an agent that has connected, or reopens it if it is already open.
     pub fn open_history(&self, id: Id, name: &Name) -> Result<()> {
         let slot = self.history(id);
         let mut open = lock(&slot);
@@ -71,8 +71,8 @@ impl Shared {
         (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
-    /// Saves the last sequence number of each run of each agent. This is slow, so it is done for
-    /// one agent at a time.
+    /// Saves the last sequence number of every agent run. This is slow, so only one agent's history
+    /// is locked at a time.
     pub fn save_runs(&self) {
         if let Err(error) = self.each_history(History::save_runs) {
             self.report_failure(format!("history: {error}"));
@@ -142,8 +142,8 @@ impl Shared {
         }
 
         if usage.histories.len() > 1 {
-            // If the agent's machine was replaced, the agent has several histories. Shrink that of
-            // the earliest machine first.
+            // Shrink the oldest history first. An agent has several histories if its machine was
+            // replaced.
             let all = replay::histories(self.data())?;
             usage.histories.sort_by_key(|id| all.iter().position(|(_, known, _)| known == id));
         }
@@ -175,13 +175,13 @@ impl Shared {
         for cursors in exported(self.data())? {
             let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
             if sequence_range.contains(&cursor) {
-                // An export will resume reading inside this segment, so no summary may combine
-                // records from before and after the export's position.
+                // Add a boundary at the position where an export will resume reading, so that no
+                // summary combines records from both sides of it.
                 boundaries.push(InFlight { acknowledged: cursor, sent: segment.last });
             }
         }
 
-        // Compaction is slow, so it runs without the lock.
+        // Compact without holding the lock, because compaction is slow.
         let compacted = compact(&segment, &boundaries, SINGLES_MAX);
         if let Some(history) = lock(&slot).as_mut() {
             history.compact(&segment, compacted.as_deref())?;
@@ -202,8 +202,8 @@ impl Shared {
         Ok(usages)
     }
 
-    /// Calls `visit` on each history in turn, and returns its first error. A history that cannot
-    /// be opened is logged and skipped.
+    /// Calls `visit` on each history in turn, and returns the first error from `visit`. A history
+    /// that cannot be opened is logged and skipped.
     fn each_history(&self, mut visit: impl FnMut(&mut History) -> Result<()>) -> Result<()> {
         let ids = run_log::agents(self.data())?;
         // Keep the entry for a deleted history while an agent's connection still uses it.

@@ -18,7 +18,7 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// How many state changes are kept for each outage cause that is kept, per agent and target.
+/// The ratio of stored state changes to stored outage causes, per agent and target.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// The state accumulated from one history for one target. `C` collects the probe statistics.
@@ -27,16 +27,17 @@ pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The periods outside `assigned` that have results for the target, either because they were
-    /// matched to a later assignment or because they predate the recorded history of the fleet.
+    /// The periods outside `assigned` in which the agent nevertheless has results for the target.
+    /// Such results were either matched to a later assignment, or predate the recorded history of
+    /// the fleet.
     claimed: Vec<Span>,
-    /// Whether the last period in `claimed` can still grow.
+    /// Whether the last period in `claimed` is still open, so that later results extend it.
     is_claiming: bool,
 
     /// Whether the last result was stale at the last call to [`HistoricalRow::take_changed`].
     is_stale: bool,
-    /// For each outage, its start and the failure that triggered it, followed by the first failure
-    /// of each other kind during that outage.
+    /// The failures that caused outages, with their times. Each outage contributes the failure that
+    /// started it, and then the first failure of every other kind.
     pub causes: Vec<(Wall, Failure)>,
     /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
@@ -54,7 +55,7 @@ pub struct AgentReplay<C> {
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
-    /// Creates the state for the history in `dir`.
+    /// Creates an empty replay state for the agent history in `dir`.
     pub fn new(scope: &Scope, agent: &Name, dir: &Path) -> AgentReplay<C> {
         let mut records = RecordRouter::default();
         records.set_anchors(&scope.catalogue, agent);
@@ -64,7 +65,8 @@ impl<C: ResultAccumulator> AgentReplay<C> {
 
     /// Applies the next record of the history.
     ///
-    /// Because of clock skew, a result can be dated after `now`. The statistics count it at `now`.
+    /// A result that is dated after `now` because of clock skew is counted at `now` in the
+    /// statistics.
     pub fn apply(
         &mut self,
         scope: &Scope,
@@ -73,7 +75,8 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         record: &Record,
         now: Wall,
     ) {
-        // Most records have only this one time, so convert it only once.
+        // Convert the record's timestamp to the manager's time once, and reuse the result, because
+        // most records contain no other timestamp.
         let recorded_at = clocks.manager_time(epoch, record.seq, record.at);
         let manager_time = |at| {
             if at == record.at { recorded_at } else { clocks.manager_time(epoch, record.seq, at) }
@@ -135,7 +138,7 @@ fn row_updater<'w, C: ResultAccumulator>(
         let is_migrated = scope.catalogue.predates(at);
         let row = match rows.entry(known.label.clone()) {
             Entry::Occupied(row) => row.into_mut(),
-            // Skip a target that was assigned to the agent only after the window.
+            // Skip a target that was assigned to the agent only after the queried period.
             Entry::Vacant(_) if at >= scope.window.until && !is_migrated => return,
             Entry::Vacant(free) => {
                 let assigned = matcher.assigned(known);
@@ -174,8 +177,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 }
 
 impl<C: ResultAccumulator> HistoricalRow<C> {
-    /// Creates the state of a target without results. Probing is scheduled from `from` onwards,
-    /// within the periods in which the target is `assigned` to the agent.
+    /// Creates the state of a target that has no results yet. The agent is expected to probe it
+    /// during the `assigned` periods, starting at `from`.
     pub(super) fn new(
         scope: &Scope,
         target: &CatalogueTarget,
@@ -186,8 +189,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         HistoricalRow { timeline, assigned, is_stale: true, ..HistoricalRow::default() }
     }
 
-    /// Iterates over the target's probe statistics for the time that it spent in the groups that
-    /// `part` selects.
+    /// Iterates over the target's probe statistics, with one item for each of its current or former
+    /// groups that the selection `part` includes.
     pub(super) fn counts<'r>(
         &'r self,
         target: &'r CatalogueTarget,
@@ -210,12 +213,13 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         &mut self.counts[index].1
     }
 
-    /// Extends `claimed` if the record that was just applied lies outside the assigned periods.
+    /// Tracks the periods in which the agent had results for the target without being assigned to
+    /// it, and stores them in `claimed`.
     fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
         let open = if self.is_claiming { self.claimed.last_mut() } else { None };
         if self.assigned.contains(at) {
-            // Extend the period of results that preceded the assignment, so that no gap remains
-            // between the two.
+            // If results began shortly before the target was assigned to the agent, extend their
+            // period up to this record, so that the timeline has no gap.
             if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
                 open.until = open.until.max(at);
             }
@@ -224,8 +228,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
 
         self.is_claiming = record != RowRecord::Ended;
-        // For the time before the manager kept a history of the fleet, only the records show when
-        // probing was scheduled.
+        // If the record predates the recorded history of the fleet, start the period at time zero,
+        // because only the records can show when probing was scheduled.
         let from = if is_migrated { Wall(0) } else { at };
         let until = if self.is_claiming { self.timeline.valid_until() } else { at };
         match open {
@@ -235,14 +239,16 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.changed = true;
     }
 
-    /// Records the latest result's failure if the agent sees the target down and the current outage
-    /// has not had this kind of failure before. Only the newest `max_causes` entries are kept.
+    /// Records `failure` as a cause of the current outage, unless the outage already has a cause of
+    /// that kind. Does nothing if the agent doesn't see the target down. Only the newest
+    /// `max_causes` entries are kept.
     fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
         let Some((State::Down, since)) = self.timeline.decided() else { return };
         let mut current = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
 
-        // An outage can have several causes. For example, the agent's network may recover while the
-        // target keeps failing for another reason.
+        // Record an outage's first cause at the outage's start time, and any further cause at the
+        // time of the latest probe. The cause can change if, for example, the agent's network
+        // recovers while the target keeps failing.
         let at = if current.peek().is_some() { self.timeline.last } else { Some(since) };
         if let Some(at) = at {
             if current.all(|(_, known)| known.why != failure.why) {
@@ -267,7 +273,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-    /// Returns when the target was taken from the agent, if the last result was still valid then.
+    /// Returns when the target was unassigned from the agent, or `None` if the last result was
+    /// already stale by then.
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
@@ -279,8 +286,10 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let mut timeline = self.timeline.clone();
         timeline.mark_stale_if_overdue(now);
         if let Some(withdrawn_at) = self.withdrawn_after_last_probe() {
-            // An agent that was down at that time never records the end. Without this, the last
-            // result would only expire if the target is assigned again, which would change the past.
+            // Mark the last result as stale from the time the target was unassigned, because an
+            // agent that was down then never records that it stopped probing. The result would
+            // otherwise expire only if the target is assigned again, which would change the
+            // timeline retroactively.
             timeline.mark_stale(withdrawn_at);
         }
         let counted =

@@ -70,7 +70,8 @@ impl DailyStats {
         self.targets.retain_mut(|saved| {
             let by_id = saved.id.and_then(|id| catalogue.by_id(id));
             let Some(target) = by_id.or_else(|| catalogue.holder(&saved.name, until)) else {
-                // Another target that has since taken this name must not inherit the statistics.
+                // Drop the entry if another target has since taken its name, so that the new target
+                // doesn't inherit the statistics.
                 return catalogue.get(&saved.name).is_none();
             };
             saved.name = target.label.clone();
@@ -149,8 +150,9 @@ impl DailyStats {
         Some(&self.targets[index])
     }
 
-    /// Combines a target's saved state changes with those in `known`, which were computed from
-    /// records and are reliable only from the time `from` onwards.
+    /// Returns a target's state changes, using the saved ones for the time before `from` and
+    /// `known` for the rest. `known` is computed from the stored records, which may be incomplete
+    /// before `from`.
     pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
@@ -200,7 +202,7 @@ impl SavedTarget {
         }
     }
 
-    /// Adds statistics of the same target that were saved in a separate entry.
+    /// Merges `other`, a second entry for the same target, into this entry.
     fn merge(&mut self, other: &SavedTarget) {
         let mut days = decode_days(&self.days);
         for (day, probes) in decode_days(&other.days) {
@@ -218,7 +220,7 @@ impl SavedTarget {
     }
 }
 
-/// Returns the period of a day, which is given in days since the Unix epoch.
+/// Returns the time span of `day`, which is counted from the Unix epoch.
 pub(super) fn day_span(day: u64) -> Span {
     let day_ms = Series::Days.size().0;
     Span { from: Wall(day * day_ms), until: Wall((day + 1) * day_ms) }
@@ -262,7 +264,7 @@ fn decode_days(text: &str) -> Days {
             day = u32::from_str_radix(number, 16).unwrap_or_default().into();
             continue;
         }
-        // Older versions wrote a third count (probes lost while muted), which is ignored.
+        // Ignore the third count (probes lost while muted) that older versions wrote.
         let mut counts = word.split('.').map(|n| u32::from_str_radix(n, 16).unwrap_or(0));
         let probes = counts.next().unwrap_or(0);
         let lost = counts.next().unwrap_or(0).min(probes);

@@ -13,12 +13,12 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::model::Wall;
 
-/// The minimum time for which an entry is kept, because agents may still hold results that refer to
-/// it.
+/// How long to keep a catalogue entry even if it looks unused, because agents may still hold
+/// results that refer to it.
 const KEPT_FOR: Duration = Duration::from_secs(400 * 86_400);
 
-/// Drops unused entries from a running manager's history of the fleet. On failure, logs the error
-/// and keeps all entries.
+/// Drops unused entries from the catalogue (the history of the fleet's configuration). On failure,
+/// logs the error and keeps all entries.
 pub(crate) fn prune_catalogue(core: &Arc<Core>) {
     let horizon = core.now().before(KEPT_FOR);
     if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {

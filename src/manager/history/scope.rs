@@ -20,7 +20,7 @@ pub struct Scope {
     pub read: Span,
     /// The maximum number of state changes kept per agent and target.
     pub changes_max: usize,
-    /// Whether to skip the history files that begin after the period `read`.
+    /// Whether to skip the history files that begin after the end of `self.read`.
     pub(crate) skips_later_records: bool,
     /// The targets by their unique names, including those that were removed after the start of
     /// `read`.
@@ -29,7 +29,7 @@ pub struct Scope {
 }
 
 pub struct ScopeTarget {
-    /// The host identifier from [`host_id`].
+    /// A number that identifies the target's host, from [`host_id`].
     pub host: u64,
     /// The maintenance periods within the window, in the order in which they were added.
     pub(crate) maintenance: Vec<MaintenancePeriod>,
@@ -57,15 +57,16 @@ impl Scope {
         Ok(Scope { window, read, changes_max, skips_later_records: false, targets, catalogue })
     }
 
-    /// Adapts the scope to a report that is made at `now`.
+    /// Extends the scope for a report that is made at `now`, so that it also reads the results just
+    /// after the window.
     ///
-    /// The results just after the window can still change the states within it, for example by showing
-    /// that a dependency had failed. Evaluating them too makes adjacent reports add up.
+    /// Those results can still change the states within the window, for example by showing that a
+    /// dependency had failed. Including them keeps the reports for consecutive periods consistent.
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Later records can't be skipped if the period predates the recorded history of the fleet,
-        // because only they can show that a target had not been added yet.
+        // Read all later records if the window predates the recorded history of the fleet, because
+        // only those records can show that a target was added after the window.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

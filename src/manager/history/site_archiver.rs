@@ -1,7 +1,8 @@
 //! Saves the timelines of sites before their records are deleted, for a manager without `--http`.
 //!
-//! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Without it, they
-//! have to be replayed, so that is done rarely, and only once the histories approach their limit.
+//! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Without it,
+//! computing them requires a replay of all records. This is therefore done rarely, and only once
+//! the histories approach their size limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,10 +23,10 @@ use crate::sys::threads::{self, STACK_BYTES};
 /// backlogs.
 const FIRST_DELAY: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_secs(3600);
-/// The pause after a replay lasts at least this multiple of the replay's duration.
+/// The minimum pause between two replays, as a multiple of the time that a replay takes.
 const PAUSE_FACTOR: u32 = 200;
 
-/// Discards probe statistics, because the timelines of sites don't depend on them.
+/// A result accumulator that discards probe statistics, which the timelines of sites don't need.
 #[derive(Default)]
 struct NoStatistics;
 

@@ -1,7 +1,7 @@
 //! The availability of sites over a period, and their saved timelines in `sites.json`.
 //!
-//! The saved timelines outlive the records. They stand in for the time whose records were deleted,
-//! in the same way as the saved timelines of targets.
+//! The saved timelines outlive the records. Like the saved timelines of targets, they are used for
+//! periods whose records were deleted.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -56,7 +56,7 @@ impl SiteReport {
         if is_ongoing { None } else { Some(outage.until) }
     }
 
-    /// Writes the fields that reports and the API have in common.
+    /// Writes the JSON fields that reports and the API have in common.
     pub fn write(&self, o: &mut Object<'_>) {
         o.field("name", &self.name).f64("uptime", self.uptime.share().fraction());
         o.objects("outages", &self.outages, |o, outage| {
@@ -111,8 +111,8 @@ pub(crate) struct SavedSites {
 
 #[derive(Debug)]
 struct SavedSite {
-    /// The ID of one of the histories of the site's agent. It still identifies the site after a
-    /// rename, but matches nothing once the agent has been removed with its data.
+    /// The ID of one of the agent's histories. Unlike the agent's name, it still identifies the
+    /// site after a rename. It matches nothing once the agent has been removed with its data.
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
@@ -147,8 +147,8 @@ impl SavedSites {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Completes `known`, which is reliable only from the time `from` onwards, with the site's
-    /// saved timeline. The site is identified by the `ids` of its histories.
+    /// Fills in the timeline `known` from the site's saved timeline for the time before `from`,
+    /// when records may be missing. `ids` are the history IDs that identify the site.
     pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;

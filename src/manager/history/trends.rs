@@ -32,8 +32,8 @@ use crate::sys::threads::{self, STACK_BYTES};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
-/// How far the window extends into the future. When it ends, the histories are reloaded, which
-/// drops data that is no longer needed.
+/// How far the queried time window extends into the future. When the window ends, the histories are
+/// reloaded, which drops data that is no longer needed.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 /// The maximum number of records read from one epoch in one poll.
 const RECORDS_PER_EPOCH: usize = 2_000;
@@ -70,17 +70,17 @@ pub struct TrendData {
     /// Rate-limits calls to [`HistoryWindow::update_timelines`].
     settling: Cached<()>,
     pub counters: Counters,
-    /// The number of sequence numbers for which no record is stored.
+    /// The number of missing records, counted from gaps in the sequence numbers.
     pub missing: u64,
 }
 
 /// The counters behind the metrics.
 ///
-/// They are saved together with their read positions, so that after a restart they resume and
-/// include the records stored since the last save.
+/// They are saved together with their read positions, so that counting resumes after a restart
+/// without missing any records.
 #[derive(Clone, Default)]
 pub struct Counters {
-    /// The last sequence number counted in each run.
+    /// The sequence number of the last record counted, for each agent run.
     counted: Positions,
     /// The counters for each agent and target.
     pub rows: BTreeMap<(Name, Name), Arc<Tally>>,
@@ -98,8 +98,8 @@ pub struct Cached<T> {
     expires: Mono,
 }
 
-/// A value is cached for this multiple of its computation time, which limits the work to 2% of a
-/// core.
+/// How long a value is cached, as a multiple of the time it took to compute. This limits the work
+/// to 2% of a core.
 const COOLDOWN_FACTOR: u32 = 50;
 
 impl<T> Cached<T> {
@@ -227,18 +227,19 @@ impl HistoryReader {
         Ok(true)
     }
 
-    /// Replays the last 90 days from scratch, and continues reading from where the replay ends. The
-    /// counters receive only records that they have not counted yet.
+    /// Replays the last 90 days from scratch, and continues reading from where the replay ends.
+    /// Records that the metric counters already include are not counted again.
     fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
-        // Save first: some records may have been deleted since the last replay, and `HistoryWindow::read`
-        // fills in that period from the saved file.
+        // Save the statistics before replaying. Some records may have been deleted since the last
+        // replay, and `HistoryWindow::read` fills in that period from the saved file.
         trends.save(core);
         if self.tail.is_none() {
             trends.lock_data().counters = Counters::load(core.data())?;
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // Records from before the window are skipped, so start the read positions after them.
+        // Start the read positions at the beginning of the replayed period, because the replay
+        // skips all earlier records.
         let mut progress = ReplayProgress {
             last: positions(core.data(), scope.read.from)?,
             ..ReplayProgress::default()
@@ -286,11 +287,11 @@ impl HistoryReader {
     }
 }
 
-/// Tracks the read position in each run during a replay, and counts missing records.
+/// Tracks the read position in each agent run during a replay, and counts missing records.
 #[derive(Default)]
 struct ReplayProgress {
     last: Positions,
-    /// The run of the previous record.
+    /// The agent run to which the previous record belonged.
     run: Option<RunId>,
     missing: u64,
 }
@@ -298,7 +299,8 @@ struct ReplayProgress {
 impl ReplayProgress {
     fn advance(&mut self, run: RunId, span: SeqSpan) {
         let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // Records before a run's first stored record were deleted, so they don't count as missing.
+        // Count only the gaps within an agent run as missing, because any records before the run's
+        // first stored record were deleted on purpose.
         if self.run.replace(run) == Some(run) {
             self.missing += span.first.saturating_sub(last + 1);
         }
@@ -332,7 +334,8 @@ impl HistoryWindow<Charts> {
 
     /// Returns a target's uptime and probe counts per hour or day.
     ///
-    /// For a day whose records have been deleted, the saved probe counts stand in for the uptime.
+    /// For a day whose records have been deleted, the uptime is estimated from the saved probe
+    /// counts.
     pub fn bars(
         &self,
         target: &Name,
@@ -345,7 +348,8 @@ impl HistoryWindow<Charts> {
         let days = if has_saved_days { self.days(target, now, part) } else { Days::new() };
         let bar_ms = by.size().0;
         let first = by.begins(now).0 / bar_ms;
-        // Look these up once rather than for each of up to 90 bars.
+        // Look up the state changes and the target's settings once, rather than for each of up to
+        // 90 bars.
         let changes = self.changes(target, agent, by.begins(now), part);
         let scoped = self.scope.targets.get(target);
 
@@ -427,7 +431,7 @@ impl Counters {
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
 
-    /// Counts the next record of a run.
+    /// Adds a record to the counters, and advances the read position of the agent run `run`.
     fn take(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
         match &record.body {

@@ -163,15 +163,17 @@ pub mod tests {
             ("", (0, 0, 0, 0)),
             ("uuuuuuuuuuuu", (0, 0, 0, 0)),
             ("uuuddduuuddu", (2, 3, 2, 5)),
-            // An outage that is in progress at the start of the window, or that ended before it.
+            // An outage that began before the window is counted from the start of the window, or
+            // not at all if it had already ended.
             ("dddduuuuuuuu", (1, 2, 1, 2)),
             ("dduuuuuuuuuu", (0, 0, 0, 0)),
-            // An outage that is still in progress at the end of the window, regardless of later
-            // states.
+            // An outage that is in progress at the end of the window counts as ongoing, whatever
+            // happens afterwards.
             ("uuuddduuuudd", (2, 3, 1, 3)),
             ("uuuuuuuuuudduuu", (1, 2, 0, 0)),
             ("dddddddddddddd", (1, 10, 0, 0)),
-            // An outage that is interrupted by unmeasured time, during which it may have ended.
+            // An outage continues across a period without results, but that period doesn't add to
+            // its duration.
             ("uuudd...dduu", (1, 4, 1, 4)),
             ("uuudd??ddduu", (1, 5, 1, 5)),
             ("uuudd...uuuu", (1, 2, 1, 2)),
@@ -198,7 +200,7 @@ pub mod tests {
         ] {
             assert_eq!(outage_sums(rule, &seen[..agents], &[]), expected, "{rule:?} {agents}");
         }
-        // An agent has no vote while it has no results.
+        // An agent without results is ignored when deciding whether the target is down.
         for (other, expected) in
             [("uuuu....uuuu", (1, 3, 1, 3)), ("uuuuuuuuu...", (0, 0, 0, 0)), ("", (1, 4, 1, 4))]
         {
@@ -219,7 +221,7 @@ pub mod tests {
             let got = outage_sums(DownWhen::Majority, &seen, excluded);
             assert_eq!(got, expected, "{excluded:?}");
         }
-        // A success during an excluded period does not end the outage.
+        // A successful probe during excluded maintenance does not end the outage.
         let got = outage_sums(DownWhen::Majority, &["uuuddudduuuu"], &[(5, 6)]);
         assert_eq!(got, (1, 4, 1, 4));
     }

@@ -1,9 +1,9 @@
-//! The timelines and statistics of all rows and targets over a time window, built from stored
-//! records.
+//! The timelines and statistics of all targets over a time window, per agent and overall, built
+//! from stored records.
 //!
-//! The `report` command builds a [`HistoryWindow`] once for its window. The status page keeps one and
-//! updates it with each new record. Both give the same answers, because both apply the same records
-//! in the same order.
+//! The `report` command builds a [`HistoryWindow`] once for its window. The status page keeps one
+//! and updates it with each new record. Both give the same answers, because both apply the same
+//! records in the same order.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -55,7 +55,7 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// Writes the fields that reports and the API have in common.
+    /// Writes the JSON fields that reports and the API have in common.
     pub(crate) fn write(&self, o: &mut Object<'_>) {
         let cause = self.cause.as_ref();
         o.field("target", &self.target)
@@ -74,10 +74,11 @@ struct RowName {
     agent: Name,
 }
 
-/// The evaluated history of a fleet within a [`Scope`]. `C` collects each row's probe statistics.
+/// The evaluated history of a fleet within a [`Scope`]. `C` collects the probe statistics of each
+/// agent-target pair.
 ///
-/// Targets are identified by their labels in the catalogue. A query that takes a [`Selection`] covers
-/// only the time that the target spent in the selected groups.
+/// Targets are identified by their unique names in the catalogue. A query that takes a
+/// [`Selection`] covers only the time that the target spent in the selected groups.
 
 #[derive(Default)]
 pub struct HistoryWindow<C> {
@@ -92,7 +93,8 @@ pub struct HistoryWindow<C> {
     /// For each former agent name, the periods in which it was in use. The results from these
     /// periods are listed under the agent's new name.
     renamed_agents: HashMap<Name, Vec<Span>>,
-    /// All agent-target pairs, sorted. `plan` and `verdicts` number them in this order.
+    /// All agent-target pairs, sorted. `plan` and `verdicts` refer to a pair by its index in this
+    /// list.
     rows: Vec<RowName>,
     /// The number of agent-target pairs in `walks` when `rows` was last rebuilt. Pairs are never
     /// removed, so a different count means that there are new ones.
@@ -102,7 +104,7 @@ pub struct HistoryWindow<C> {
     /// Long-term statistics, which cover the time for which records have been deleted.
     pub saved: DailyStats,
     saved_sites: SavedSites,
-    /// What the manager has observed of each agent's connection.
+    /// The connection status and past disconnections of each agent, as the manager observed them.
     pub(super) connections: HashMap<Name, SiteContext>,
 }
 
@@ -131,7 +133,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             past.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
             let mut walk = AgentReplay::new(&past.scope, &agent, &dir);
-            // The window may begin in the middle of a site's outage.
+            // Look up the agent's last run that ended before the window, because the window may
+            // begin in the middle of a site outage.
             if let Some((epoch, end)) =
                 replay::last_end_before(&dir, &clocks, past.scope.read.from)?
             {
@@ -143,8 +146,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             })?;
             walk.flush(&past.scope, now);
 
-            // Check for deletions only after the replay. Records can be deleted while we read, but
-            // whatever remains now has certainly been read.
+            // Check for deleted records only after the replay. The manager may delete records
+            // during the replay, but those that remain now have certainly been read.
             if let Some(from) = retained_since(data, id, &dir, &clocks)? {
                 past.certain_from.insert(agent.clone(), from);
             }
@@ -185,11 +188,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if self.listed_row_count != Some(count) {
             self.listed_row_count = Some(count);
             self.rebuild_rows();
-            // The evaluated timelines were reset, so every agent-target pair has to be set again.
+            // Treat every agent-target pair as changed, because the rebuild has reset all evaluated
+            // timelines.
             changed.clone_from(&self.rows);
         }
-        // If the last result was not yet stale at the end of the window, it stays valid no matter
-        // how long ago the window ended.
+        // For a window in the past, check staleness as of the window's end, so that its results
+        // don't go stale as time passes.
         let measured_at = now.min(self.scope.window.until);
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
@@ -275,7 +279,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if let Some(timeline) = timelines.reduce(merge_timelines) {
             return timeline;
         }
-        // The target is assigned to the agent, but there are no records for it.
+        // The agent has no records for this target, so build an empty timeline from the periods in
+        // which the target was assigned to it.
         let Some(target) = self.scope.catalogue.get(target) else { return Timeline::default() };
         let assigned = self.assigned(target, agent);
         HistoricalRow::<C>::new(&self.scope, target, assigned, self.scope.read.from).timeline(now)
@@ -341,7 +346,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if agent.is_some() || since >= complete_from {
             return restrict(Cow::Borrowed(changes), &selected);
         }
-        // The saved timeline of a removed target may end before the removal.
+        // End the timeline when the target was removed, because the saved timeline may predate the
+        // removal.
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
         let lifetime = Span { from: Wall(0), until: removed.unwrap_or(Span::ALL.until) };
         let spliced = self.saved.timeline(target, changes, complete_from);
@@ -363,8 +369,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
     }
 
-    /// Returns the outages of a target as `agent` measured them, including those that an uplink or
-    /// dependency outage explains.
+    /// Returns the outages of a target as `agent` measured them, including those caused by a
+    /// failure of the agent's internet connection or of a dependency.
     pub fn measured_outages(&self, target: &Name, agent: &Name, part: &Selection) -> Vec<DownSpan> {
         let row = self.row_no(target, agent).map(|row| &*self.verdicts.measured[row].changes);
         let excluded = &self.scope.targets[target].excluded;
@@ -377,8 +383,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         .outages
     }
 
-    /// Returns the fleet's agents that are missing records from part of the window because those
-    /// were deleted. Each comes with the time of its oldest remaining record.
+    /// Returns the fleet's agents whose records for part of the window were deleted, each with the
+    /// time of its oldest remaining record.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
         let mut deleted = Vec::new();
         for (agent, &from) in &self.certain_from {
@@ -412,11 +418,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(scheduled).intersection(&self.selected_spans(target, part))
     }
 
-    /// Returns when the target existed within the window: while it was in the fleet, or had
-    /// results.
+    /// Returns the periods within the window in which the target was in the fleet or had results.
     ///
-    /// If the target predates the recorded history of the fleet, it is unknown when it was added,
-    /// so it exists from when it was first scheduled.
+    /// If the target predates the recorded history of the fleet, the time at which it was added is
+    /// unknown, so the time at which probing was first scheduled is used instead.
     pub(crate) fn existed(&self, target: &Name, part: &Selection) -> Spans {
         let catalogue = &self.scope.catalogue;
         let Some(known) = catalogue.get(target) else { return Spans::default() };
@@ -467,7 +472,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .collect()
     }
 
-    /// Adds to an outage the agents that observed it and the failure recorded closest to its start.
+    /// Completes an outage with the agents that observed it and the failure that was recorded
+    /// closest to its start.
     fn describe_outage(
         &self,
         outage: DownSpan,
@@ -570,7 +576,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
         let built_in = self.fleet.agents.iter().find(|known| known.is_built_in());
         if listed.is_none() {
-            // A removed agent is not expected to reconnect, so its disconnection is not an outage.
+            // Don't count the disconnection of a removed agent as an outage, because the agent is
+            // not expected to reconnect.
             context.excuse_disconnection(Wall(0));
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
             if let Some(since) = self.site(&built_in.name, now).offline_since() {

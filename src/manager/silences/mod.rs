@@ -53,8 +53,7 @@ pub struct MutePeriod {
     pub targets: Vec<Pattern>,
     pub from: Wall,
     pub until: Wall,
-    /// `Some(true)` if the silence ends early, without waiting for `until`, once all its targets
-    /// are up.
+    /// `Some(true)` if the silence ends as soon as all its targets are up, even before `until`.
     pub until_up: Option<bool>,
     pub note: String,
 }
@@ -74,8 +73,8 @@ pub struct Muted<'a> {
     now: Wall,
     /// The silences and maintenance windows that are active at `now`.
     pub active: Vec<(Cause, &'a [Pattern])>,
-    /// The silences and the fleet, for queries about times other than `now`. If `None`, `active`
-    /// applies at all times.
+    /// The silences and the fleet, which are needed for queries about times other than `now`. If
+    /// `None`, the `active` list is used for all queries.
     others: Option<(&'a Silences, &'a Fleet)>,
 }
 
@@ -88,8 +87,8 @@ impl Muted<'_> {
             _ => &self.active,
         };
 
-        // Silences use the targets' current names, whereas past maintenance windows use the names
-        // that the targets had at the time.
+        // For a query about the past, look up the name that the target had then, because
+        // maintenance windows use that name. Silences always use the current name.
         let past = self.others.filter(|_| at != self.now);
         let known = past.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
         let historical = known.map_or(target, |known| known.name_and_group_at(at));
@@ -127,8 +126,8 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The edit time of the fleet file from which the patterns' target names were taken. Renames
-    /// after this time still have to be applied.
+    /// When the fleet file was last edited, as of the last update of the target names in the
+    /// patterns. Later renames have not been applied yet.
     named_at: Option<Wall>,
 }
 
@@ -206,15 +205,15 @@ impl Silences {
                 note: String::new(),
             });
         }
-        // A silence that was lifted before it started has `until == from`, and is left out.
+        // Skip expired silences, and those that were lifted before they started (`until == from`).
         let pending = self.silences.iter().filter(|silence| silence.until > now.max(silence.from));
         entries.extend(pending.cloned());
         entries.sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
 
-    /// Applies a request and returns a one-line confirmation, whose times are in `zone` or, by
-    /// default, in the zone of the silenced targets.
+    /// Applies a request and returns a one-line confirmation. Times in the confirmation are shown
+    /// in `zone`, which defaults to the time zone of the silenced targets.
     ///
     /// # Errors
     ///
@@ -331,7 +330,8 @@ fn selects(request: &Pattern, pattern: &Pattern, silenced: &[Pattern]) -> bool {
     request == pattern || (!silenced.contains(request) && request.matches(pattern.as_str()))
 }
 
-/// Builds the error for a request that selects no silence, naming any wider silences that cover it.
+/// Builds the error for an unsilence request that matches no silence. The message names any broader
+/// silences that cover the requested targets.
 fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
     let wider: Vec<Pattern> =
         silenced.iter().filter(|pattern| pattern.matches(request.as_str())).cloned().collect();
@@ -358,7 +358,7 @@ impl MutePeriod {
         (self.from..self.until).contains(&at)
     }
 
-    /// Describes the end of the period, to follow the word "until".
+    /// Formats the end of the period as text that can follow the word "until".
     pub fn until_text(&self, zone: &Zone) -> String {
         match self.until_up {
             Some(_) => "up again".to_string(),
@@ -391,8 +391,8 @@ pub fn list_patterns(patterns: &[Pattern]) -> String {
     text::format_list(&names, LISTED_PATTERNS_MAX)
 }
 
-/// Converts command arguments to patterns. An argument is a name, a pattern, or an address, which
-/// stands for the targets at that address.
+/// Converts command arguments to target patterns. An argument can be a name, a pattern or an
+/// address. An address selects all targets at that address.
 pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     let mut patterns = Vec::new();
     for text in texts {

@@ -55,7 +55,7 @@ impl Disconnection {
     }
 }
 
-/// How an agent's clock was set while it wrote a range of records. See [`super::clock_correction`].
+/// The setting of an agent's clock during a range of its records. See [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClockSetting {
     pub epoch: Epoch,
@@ -91,11 +91,11 @@ pub struct AgentState {
     pub clock_sets: Vec<ClockSetting>,
     /// The id of the host's latest boot, and the time of that boot on the manager's clock.
     pub boots: Vec<(String, i64)>,
-    /// Whether a keepalive has arrived since the state was loaded. Not saved.
+    /// Whether a keepalive has arrived since the state was loaded. This field is not saved to disk.
     pub has_compared: bool,
     /// The host's uptime at the latest keepalive.
     pub compared_up_ms: Option<u64>,
-    /// The clock offset for runs that have no entry in `clock_sets`.
+    /// The clock offset for runs of the agent that have no entry in `clock_sets`.
     pub otherwise_ms: Option<i64>,
     /// The latest disconnections, oldest first.
     pub away: Vec<Disconnection>,

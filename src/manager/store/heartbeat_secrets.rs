@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The edit time of the fleet file from which the target names in `secrets` were taken. Renames
-    /// after this time still have to be applied.
+    /// When the fleet file was last edited, as of the last update of the target names in `secrets`.
+    /// Later renames have not been applied yet.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -45,8 +45,8 @@ impl HeartbeatSecrets {
         let mut inherited = BTreeMap::new();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
-            // If the `was` setting merges two targets, keep the earlier target's secret, because
-            // jobs already use the URL that contains it.
+            // If a rename (the `was` setting) merges two targets, keep the secret that was stored
+            // under the old name, because jobs already send their check-ins to its URL.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }
@@ -63,7 +63,7 @@ impl HeartbeatSecrets {
         HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
-    /// Adds the hash of its URL secret to each heartbeat in an agent's list of targets.
+    /// Sets the hash of the URL secret on each heartbeat target in `targets`.
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };

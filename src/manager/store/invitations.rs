@@ -34,7 +34,7 @@ fn file(data: &Path, agent: &Name, extension: &str) -> PathBuf {
 
 /// The file extension of an invitation for an agent that has not joined yet.
 const FIRST_INVITATION: &str = "invitation";
-/// The file extension of an invitation for a machine that replaces a joined agent.
+/// The file extension of an invitation for a new machine that replaces an existing agent.
 const REPLACEMENT_INVITATION: &str = "machine";
 
 fn invitation_file(data: &Path, agent: &Name) -> PathBuf {
@@ -48,8 +48,8 @@ fn save(path: &Path, key: &Key) -> Result<()> {
 
 /// Creates an invitation for `agent`.
 ///
-/// If the agent has already joined, its key remains valid until the invitation is used. Otherwise,
-/// it gets a random placeholder key that nobody knows.
+/// If the agent has already joined, its key remains valid until the invitation is used. A new agent
+/// gets a random placeholder key that nobody knows.
 pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
     let invitation = Key::new(agent.clone(), files::random_secret()?);
     files::ensure_dir(&data.join("keys"))?;

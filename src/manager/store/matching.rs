@@ -14,7 +14,7 @@ use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
 /// A [`Matcher`] for one agent's history. It takes the agent's former names into account, and can
-/// look up `began` records that precede the point at which reading started.
+/// search the unread, older records for the point at which probing of a target began.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,
@@ -65,7 +65,7 @@ pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> Ag
 /// A backward search for `began` records, which mark the start of probing. It reads each segment at
 /// most once.
 struct EarlierRecords {
-    /// The sequence number at which the search started.
+    /// The sequence number at which the backward search started. Only earlier records are searched.
     before: u64,
     /// The difference between the manager's clock and the agent's.
     offset_ms: i64,
@@ -83,8 +83,8 @@ impl EarlierRecords {
         EarlierRecords { before, offset_ms, unread, found: HashMap::new() }
     }
 
-    /// Returns the latest `began` record (the start of probing) for the target `name`. Returns
-    /// `None` if any records after it were lost.
+    /// Returns the latest `began` record, which marks the start of probing, for the target `name`.
+    /// Returns `None` if any later records were lost.
     fn find(&mut self, dir: &Path, name: &Name, catalogue: &Catalogue) -> Option<Probing> {
         while !self.found.contains_key(name) {
             let segment = self.unread.pop()?;
@@ -128,8 +128,8 @@ impl EarlierRecords {
     }
 }
 
-/// Returns whether a line is a result, without parsing it. Only results have `target` as their
-/// third key.
+/// Returns whether a record line is a probe result, without parsing the JSON. Only results have
+/// `target` as their third key.
 fn is_result(line: &[u8]) -> bool {
     line.split(|byte| *byte == b',').nth(2).is_some_and(|third| third.starts_with(b"\"target\":"))
 }

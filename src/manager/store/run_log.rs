@@ -15,35 +15,35 @@ use crate::model::{Epoch, Id};
 use crate::sys::files::{self, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 
-/// Maximum number of fully deleted runs that are remembered so that their records aren't fetched
-/// from the agent again.
+/// Maximum number of agent runs that are remembered after all their records were deleted, so that
+/// those records aren't fetched from the agent again.
 const DELETED_MAX: usize = 1000;
-/// Maximum size of the file, enough for more than 100,000 runs.
+/// Maximum size of the run log, enough for more than 100,000 agent runs.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// The number of spare bytes in the file's last line. They reserve disk space for runs that are
-/// added later.
+/// The number of padding bytes in the run log's last line. They reserve disk space for entries that
+/// are added later.
 const PADDING_BYTES: usize = 1024;
-/// The number of additional spare bytes per run. They reserve disk space for the digits that a
-/// deletion adds to the run's line.
+/// The number of additional padding bytes per entry. They reserve disk space, because recording a
+/// deletion makes the entry longer.
 const PADDING_BYTES_PER_RUN: usize = 32;
 
-/// A position in a run, with the record totals up to that position.
+/// A sequence number within one run of an agent, with the record totals up to that point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Mark {
     pub last: u64,
     pub totals: Totals,
 }
 
-/// The entry for one run.
+/// The log entry for one run of an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct KnownRun {
-    /// The run's epoch.
+    /// The epoch that identifies this run of the agent.
     pub run: Epoch,
     /// The run's position among the agent's runs, oldest first.
     pub order: u64,
-    /// The last record that was ever durable in the history.
+    /// The position of the last record that was ever stored durably in the history.
     pub end: Mark,
-    /// The last record that retention has deleted.
+    /// The position of the last record that the retention policy has deleted.
     pub deleted: Mark,
 }
 
@@ -115,10 +115,11 @@ impl Runs {
         Ok(())
     }
 
-    /// Replaces the file with `text` and a padded trailer, or overwrites it in place on a full disk.
+    /// Replaces the file with `text` and a padded trailer. On a full disk, overwrites the file in
+    /// place instead.
     ///
-    /// Deletions must be recorded even on a full disk, where the file cannot grow. Recording one
-    /// makes the text longer, which the padding allows for.
+    /// Deletions must be recorded even on a full disk, where the file cannot grow. The padding
+    /// leaves space for the text that they add.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
         match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
@@ -147,7 +148,8 @@ impl Runs {
         content.into_bytes()
     }
 
-    /// Drops the oldest fully deleted runs beyond [`DELETED_MAX`].
+    /// Drops the oldest entries of runs whose records were all deleted, keeping at most
+    /// [`DELETED_MAX`].
     fn forget_oldest(&mut self) {
         let mut deleted = self.oldest_first();
         deleted.retain(|run| run.deleted.last >= run.end.last);
@@ -189,7 +191,7 @@ impl Runs {
         }
     }
 
-    /// Records that retention is deleting a run up to `through`.
+    /// Records that the retention policy is deleting a run's records up to `through`.
     pub fn record_deletion(&mut self, through: &SegmentHeader) {
         let run = self.runs.entry(through.epoch).or_default();
         run.run = through.epoch;

@@ -2,8 +2,9 @@
 //! page.
 //!
 //! A [`Tail`] only reads, and tolerates segments that appear, grow or vanish. It delivers every
-//! sequence number of an epoch exactly once and in order, either as a record or as part of a hole,
-//! and an agent's epochs one after the other. It can resume from saved [`Positions`].
+//! sequence number of an epoch exactly once and in order, either as a record or as part of a range
+//! of missing records. An agent's epochs are delivered one after the other. A tail can resume from
+//! saved [`Positions`].
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::ControlFlow;
@@ -23,7 +24,7 @@ use crate::sys::journal::{Item, Scanner, SegmentName};
 /// Identifies one run of one agent.
 pub type RunId = (Id, Epoch);
 
-/// The last delivered sequence number of each run.
+/// The last delivered sequence number for each run of each agent.
 pub type Positions = BTreeMap<RunId, u64>;
 
 /// The part of an export's state file that holds its positions.
@@ -84,7 +85,7 @@ pub struct Appended<'a> {
 pub struct Tail {
     data: PathBuf,
     pub positions: Positions,
-    /// The most recently read segment of each run.
+    /// The most recently read segment for each run of each agent.
     open: HashMap<RunId, OpenSegment>,
     /// The index of the history that the next poll starts with.
     turn: usize,
@@ -93,8 +94,8 @@ pub struct Tail {
 #[derive(Debug)]
 struct OpenSegment {
     path: PathBuf,
-    /// The reader of the segment. It is `None` if the run has finished, because the file is then
-    /// closed to save file descriptors.
+    /// The reader of the segment, or `None` if the agent run has finished and the file was closed
+    /// to save file descriptors.
     scanner: Option<Scanner>,
     /// The size of the segment when it was last read to its end.
     seen_bytes: u64,
@@ -110,7 +111,7 @@ impl Tail {
     /// ready.
     ///
     /// After `max_lines` records of one epoch, the poll moves on to the next agent. If `each`
-    /// breaks, the poll ends, and the next one starts with another agent.
+    /// returns `Break`, the poll ends, and the next one starts with another agent.
     pub fn poll(
         &mut self,
         max_lines: usize,
@@ -172,8 +173,8 @@ impl Tail {
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
 
-    /// Continues reading one epoch, and returns whether `each` stopped it by returning false. After
-    /// a read error, the next call tries again.
+    /// Continues reading one epoch, and returns whether `each` stopped the read by returning false.
+    /// After a read error, the next call tries again.
     fn read_epoch(
         &mut self,
         key: RunId,

@@ -24,8 +24,8 @@ impl Link {
             inner.has_unsaved_absence = true;
         }
 
-        // Also record a disconnection if the agent became unreachable while the manager was
-        // stopped.
+        // Record a disconnection for an agent that hasn't connected since the manager started,
+        // because it may have become unreachable while the manager was stopped.
         let is_overdue = !inner.shown.connected && now.since(inner.shown.since) >= AWAY_AFTER;
         if is_overdue && inner.state.id.is_some() && !inner.state.is_away() {
             inner.state.record_disconnect(inner.shown.since, now, &inner.shown.last_error);
@@ -39,8 +39,9 @@ impl Link {
         std::mem::take(&mut inner.has_unsaved_absence)
     }
 
-    /// Ends the disconnection of an agent that was removed from the fleet. No backlog will arrive
-    /// to explain the disconnection, so it remains a site outage.
+    /// Ends the ongoing disconnection of an agent that was removed from the fleet. The agent will
+    /// never deliver records that show what happened, so a long disconnection counts as an outage
+    /// of its site.
     pub(super) fn close_absence(&self) {
         let now = self.manager.now();
         let mut inner = lock(&self.inner);

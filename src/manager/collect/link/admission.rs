@@ -1,4 +1,5 @@
-//! Decides whether a connection is accepted as this link's agent, based on its key, ID and process.
+//! Decides whether to accept a connection as coming from this link's agent, based on the peer's
+//! key, agent ID and process instance.
 
 use super::*;
 
@@ -38,7 +39,8 @@ impl Link {
     pub fn select_key(&self, theirs: &Open) -> std::result::Result<Option<Key>, Refusal> {
         let keys = self.current_keys();
         match handshake::select_key(keys.as_deref(), theirs) {
-            // The key ID comes from an unauthenticated peer, so it is not logged.
+            // Leave the key ID out of the error, because it comes from an unauthenticated peer and
+            // must not be logged.
             Err(_) if keys.is_some() && theirs.key.is_some() => {
                 Err(Refusal::unauthenticated("its key is unknown"))
             }

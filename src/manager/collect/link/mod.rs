@@ -1,10 +1,11 @@
-//! The link to one agent.
+//! The manager's link to one agent.
 //!
-//! A link dials the agent or waits for it to connect, sends it its configuration, and stores and
-//! acknowledges its records. It reconnects for as long as the agent is in the fleet file.
+//! A link dials the agent or waits for it to connect. It then sends the agent's configuration, and
+//! stores and acknowledges the agent's records. It reconnects for as long as the agent is in the
+//! fleet file.
 //!
-//! One thread reads and another writes. Each record reaches the board immediately. It is stored in
-//! the background and acknowledged after the next fsync, so a slow disk delays nothing else.
+//! One thread reads and another writes. Each record is evaluated immediately. It is stored in the
+//! background and acknowledged after the next fsync, so a slow disk delays nothing else.
 
 mod absences;
 mod admission;
@@ -40,12 +41,13 @@ use crate::sys::threads::{self, STACK_BYTES, SerialQueue, lock};
 
 /// Time between fsyncs while many records are arriving.
 const SYNC_INTERVAL: Duration = Duration::from_millis(500);
-/// Minimum time between fsyncs during a backlog. Frequent acknowledgements let the agent measure
-/// the link's capacity quickly.
+/// Minimum time between fsyncs while an agent delivers a backlog of records. Each fsync triggers an
+/// acknowledgement, and frequent ones let the agent measure the bandwidth quickly.
 const BACKLOG_SYNC_INTERVAL: Duration = Duration::from_millis(100);
 /// Minimum time between changes of an agent's ID, each of which creates a new history.
 const ID_CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(300);
-/// How long a removed agent has to confirm its empty configuration before it is disconnected.
+/// How long to wait for a removed agent to confirm that it has stopped probing, before
+/// disconnecting it.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of agent runs for which the link remembers the last record that was evaluated.
 const BOARD_CURSORS_MAX: usize = 10_000;
@@ -62,7 +64,8 @@ struct Inner {
     wanted: Option<AgentConfig>,
     /// The agent capabilities to which the configuration in `wanted` has been adapted.
     capabilities: Capabilities,
-    /// The capabilities in the agent's latest hello. Older agents list none.
+    /// The capabilities that the agent listed in its latest `hello` message. Older agents list
+    /// none.
     listed_capabilities: Option<Capabilities>,
     /// The revision counter of the configuration that was last sent to the agent.
     offered_counter: u64,
@@ -73,9 +76,9 @@ struct Inner {
     /// Whether the agent was removed from the fleet. The link then ends once the agent has stopped
     /// probing, or after a short timeout.
     is_leaving: bool,
-    /// When to send the configuration next. It is normally sent once per session, or two managers
-    /// would replace each other's forever. A rejected configuration is sent again, because the
-    /// cause may have been temporary, such as a full disk.
+    /// When to send the configuration next. It is normally sent only once per session, so that two
+    /// managers don't keep overwriting each other's configuration. A rejected configuration is sent
+    /// again, because the cause may have been temporary, such as a full disk.
     offer_at: Mono,
     outbox: VecDeque<Message>,
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
@@ -84,16 +87,16 @@ struct Inner {
     /// Whether the session is being restarted deliberately, in which case its end is not reported
     /// as a disconnect.
     renews: bool,
-    /// Whether the last fsync of the history failed. A later fsync may then succeed even though
-    /// data was lost.
+    /// Whether the last fsync of the history failed. If so, a later fsync may report success even
+    /// though data was lost.
     distrusts_disk: bool,
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// Whether a disconnection has begun, or its cause has been determined, since the last save.
-    /// Reports need this information promptly.
+    /// Whether a disconnection has begun or been classified as a site outage since the last save.
+    /// Such changes are saved promptly, because reports read them from disk.
     has_unsaved_absence: bool,
-    /// The number of sessions so far, which identifies the current one.
+    /// The number of sessions so far, which also serves as the ID of the current session.
     sessions: u64,
     session: Option<ActiveSession>,
     /// When the agent's ID last changed.
@@ -121,7 +124,7 @@ pub struct Link {
     pub key_file: Option<KeyFile>,
     manager: Arc<Shared>,
     inner: Mutex<Inner>,
-    /// Locked while the state is saved.
+    /// Held while the agent's state is written to disk, to prevent concurrent saves.
     saving: Mutex<()>,
     /// Runs the link's disk operations in order, so that they don't block the thread that reads
     /// from the agent.
@@ -187,12 +190,11 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells the agent that its internet connection works, overruling the agent's guess that it is
-    /// down.
+    /// Tells the agent to stop assuming that its internet connection is down.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
-        // Check again, because an older agent may have connected in the meantime, and it would
-        // reject this message.
+        // Recheck that the agent still reports a network fault, because an older agent, which would
+        // reject the `Overrule` message, may have connected in the meantime.
         let is_guessing = inner.shown.connected && inner.shown.path.is_some();
         if is_guessing && !inner.outbox.contains(&Message::Overrule) {
             inner.outbox.push_back(Message::Overrule);
@@ -259,8 +261,8 @@ impl Link {
                 }
                 Contact::BuiltIn => self.manager.connect_embedded_agent(&self.name),
             };
-            // `dial` switches to another key if the agent was reachable but refused the current
-            // one.
+            // A changed key index shows that the agent was reachable, because `dial` only switches
+            // keys after the agent has refused one.
             let is_reached = channel.is_ok() || key_index != previous_key_index;
             let Err(ended) = channel.and_then(|channel| self.session(channel));
             if lock(&self.inner).renews {
@@ -275,12 +277,12 @@ impl Link {
                 // Don't log this disconnect, because it is already reported as an event.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // Log a repeated failure only if the agent was reachable. Such a failure usually
-                // means that the key is wrong.
+                // Log a repeated connection failure only if the agent was reachable. Such a failure
+                // usually means that the key is wrong.
                 self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
-            // An agent that dials in applies its own backoff. The short delay here only guards
-            // against one that doesn't.
+            // Use the shortest reconnect delay for an agent that dials in, because such an agent
+            // applies its own backoff. The delay only guards against one that fails to.
             let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
             let until = clock::mono().after(backoff_delay(failures, clock::random()));
@@ -303,8 +305,8 @@ impl Link {
         }
     }
 
-    /// Records the end of a session or a failed attempt to start one. Returns whether the agent had
-    /// been connected, and the reason.
+    /// Records the end of a session, or a failed attempt to start one. Returns whether the agent
+    /// had been connected, and the reason for the disconnect.
     fn record_disconnect(&self, text: &str) -> (bool, String) {
         let mut inner = lock(&self.inner);
         let was_connected = std::mem::take(&mut inner.shown.connected);
@@ -333,8 +335,8 @@ impl Link {
 
     /// Starts a session from the agent's `hello`, after checking its ID.
     ///
-    /// `at` holds the manager's time when the hello was requested and when it arrived, from which the
-    /// clock skew is estimated.
+    /// `at` holds the manager's clock readings from when the `hello` was requested and when it
+    /// arrived. They are used to estimate the clock skew.
     fn begin_session(
         &self,
         hello: &Hello,
@@ -363,7 +365,7 @@ impl Link {
         Ok(())
     }
 
-    /// Runs one session, and returns the reason for its end as an error.
+    /// Runs one session. Always returns an error, which says why the session ended.
     fn session(self: &Arc<Link>, mut channel: Channel) -> Result<Infallible> {
         let at = [channel.hello_requested_at, channel.hello_received_at]
             .map(|mono| lock(&self.manager.time).at(mono));
@@ -379,13 +381,13 @@ impl Link {
             inner.listed_capabilities = channel.capabilities.take();
             inner.shown.origin = board::Origin::of(&channel.writer.stream, channel.reported_addr);
         });
-        // `stop` may have been called before this session existed.
+        // End the new session if `stop` was called before the session was registered.
         if self.is_stopped() {
             self.end_session("the fleet has changed");
         }
         let Channel { mut reader, writer, .. } = channel;
-        // The connection may have been queued behind the previous session. That wait must not count
-        // towards the idle timeout.
+        // Restart the idle timer, because the time that this connection spent queued behind the
+        // previous session must not count towards the timeout.
         reader.stream().last_received = clock::mono();
         let link = Arc::clone(self);
         let sender = threads::start("send", STACK_BYTES, move || link.send(writer))?;
@@ -393,7 +395,8 @@ impl Link {
         let Err(ended) = intake.read(&mut reader);
         intake.finish();
         if reader.is_closed && !self.is_session_over() {
-            // If the agent closed the connection, it could still reach the manager at this time.
+            // Update `last_seen`, because an agent that closed the connection itself was still
+            // reachable just now.
             lock(&self.inner).shown.last_seen = Some(self.manager.now());
         }
         self.end_session(&ended.to_string());
@@ -430,7 +433,7 @@ impl Link {
         self.manager.notifier.notify();
     }
 
-    /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
+    /// Shifts the link's timestamps by `by_ms` milliseconds after a step of the manager's clock.
     pub fn move_times(&self, by_ms: i64) {
         self.with(|inner| {
             inner.state.move_times(by_ms);

@@ -1,5 +1,5 @@
-//! Derives the parts of a report other than uptime from the history: the causes of unobserved time,
-//! partial outages, maintenance, and the agents whose results are missing.
+//! Computes a report's details from the history: the causes of unobserved time, partial outages,
+//! maintenance, and the agents whose results are missing.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -17,8 +17,7 @@ use crate::model::maintenance::{Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
 
-/// The maximum delay between the end of a period and the storing of results from probes that
-/// started within it.
+/// How long after the end of a period the results of its last probes may still be stored.
 const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
@@ -55,8 +54,8 @@ pub(super) struct MaintenanceEntry {
     pub down_ms: u64,
 }
 
-/// Answers a report's queries about the selected targets within one period. A target is identified
-/// by its label, its unique name in the catalogue.
+/// Computes the details of a report for the selected targets and period. Targets are identified by
+/// their unique names in the catalogue.
 pub(super) struct Accountant<'w> {
     past: &'w HistoryWindow<ProbeCounts>,
     part: &'w Selection,
@@ -97,8 +96,8 @@ impl<'w> Accountant<'w> {
             stats.time.merge(&target.ledger.totals(span));
         }
 
-        // Compute the time that was excluded retroactively, by windows that were added after the
-        // fact.
+        // Compute how much time was excluded from the uptime by maintenance windows that were added
+        // retroactively.
         let scoped = &self.past.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
         let timely = excluding
@@ -164,16 +163,16 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // If an agent kept recording inconclusive results during a site outage, it attributed
-            // the failures to its own network.
+            // Blame the site's network for inconclusive results during a site outage, because the
+            // agent itself attributed the failed probes to its network.
             explanation(
                 UnobservedCause::Line,
                 unknown.clone().without(&stopped),
                 Some(State::Unknown),
             ),
         ]);
-        // Allow a margin, because the gap in a target's results lasts from one probe to the next,
-        // and so is longer than the site's outage.
+        // Widen each site outage by a margin, because the gap in a target's results lasts from one
+        // probe to the next, and is therefore longer than the outage.
         let margin = self.margin(target);
         for (cause, periods) in &known {
             explanations.push(explanation(*cause, widened(periods, margin), None));
@@ -186,7 +185,8 @@ impl<'w> Accountant<'w> {
         explanations
     }
 
-    /// Returns the maximum amount by which a target's timeline may lag or lead another timeline.
+    /// Returns the time after which the target's results go stale. This is the tolerance for
+    /// comparing its timeline with other timelines.
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -248,8 +248,7 @@ impl<'w> Accountant<'w> {
         pending
     }
 
-    /// Returns the fleet's agents that may not have delivered the target's results up to the end of
-    /// the period.
+    /// Returns the agents that may still deliver results for the target within the report's period.
     fn pending_agents(&self, target: &Name) -> Vec<PendingAgent> {
         let window = self.past.scope.window;
         let mut pending = Vec::new();
@@ -263,7 +262,8 @@ impl<'w> Accountant<'w> {
                 continue;
             };
 
-            // Records arrive in order, so a later record proves that the earlier ones have arrived.
+            // Use the agent's latest record to decide whether its results are complete. Records
+            // arrive in order, so all earlier ones have arrived too.
             let delivered_until = self.sites[agent].running.last().map(|span| span.until);
             let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
             let is_complete = last_probe.max() >= Some(end.until)
@@ -300,7 +300,8 @@ impl<'w> Accountant<'w> {
 
         let mut outages = Vec::new();
         for span in failures.intersection(&up).iter() {
-            // Agents notice the start and the end of a real outage at slightly different times.
+            // Skip a brief failure directly before or after a full outage, because agents notice
+            // the start and the end of an outage at slightly different times.
             let adjoins_outage =
                 down.contains(span.until) || down.contains(span.from.offset_by(-1));
             if adjoins_outage && span.until.since(span.from) <= self.margin(label) {
@@ -321,12 +322,12 @@ impl<'w> Accountant<'w> {
     }
 }
 
-/// Returns the part of a maintenance period that the report should list, given the periods that
-/// were added to the fleet file `earlier`.
+/// Returns the part of a maintenance period that the report should list. `earlier` holds the
+/// periods that were added to the fleet file before it.
 ///
-/// Editing a window, for example to rename one of its targets, makes it look newly added. If
-/// earlier periods already cover all of its time before the edit, that time is left out, so that it
-/// isn't listed again as added retroactively.
+/// Editing a maintenance window, for example to rename one of its targets, makes it look newly
+/// added. To avoid listing it again as retroactive, the time before the edit is left out if earlier
+/// periods cover all of it.
 fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
     let Some(past) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
         return Some(period.span);
@@ -365,13 +366,13 @@ fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
     Spans::new(periods)
 }
 
-/// Joins the entries that describe the same occurrence for different targets, and sorts them by
-/// time.
+/// Merges the entries of different targets that describe the same occurrence of a maintenance
+/// window, and sorts the result by time.
 pub(super) fn merge_maintenance(mut entries: Vec<MaintenanceEntry>) -> Vec<MaintenanceEntry> {
     entries.sort_by(|a, b| a.occurrence().cmp(&b.occurrence()));
     entries.dedup_by(|next, previous| {
         let is_same = next.occurrence() == previous.occurrence();
-        // Two windows may cover one target at the same time.
+        // Count each target only once, even if two identical windows cover it.
         if is_same && previous.targets.last() != next.targets.last() {
             previous.targets.append(&mut next.targets);
             previous.down_ms += next.down_ms;
@@ -382,8 +383,8 @@ pub(super) fn merge_maintenance(mut entries: Vec<MaintenanceEntry>) -> Vec<Maint
 }
 
 impl MaintenanceEntry {
-    /// Returns a key that identifies one occurrence of a maintenance window across all its targets,
-    /// and sorts by time.
+    /// Returns a sort key that orders entries by time, and is equal for all entries of the same
+    /// occurrence of a maintenance window.
     fn occurrence(&self) -> impl Ord {
         (self.span, self.exclude, self.entered_afterwards, &self.comment)
     }

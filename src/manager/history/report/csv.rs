@@ -42,10 +42,11 @@ const OUTAGE_COLUMNS: &[&str] = &[
     "from",
     "until",
 ];
-/// Without a byte order mark, Excel reads a file in a legacy encoding. Some other programs take the
-/// mark for text, so it is omitted if the file is plain ASCII.
+/// The byte order mark, without which Excel reads the file in a legacy encoding. It is omitted from
+/// plain ASCII files, because some other programs treat it as text.
 const BYTE_ORDER_MARK: char = '\u{feff}';
-/// The characters that start a formula. Some locales also accept the full-width forms.
+/// The characters that make a spreadsheet treat a cell as a formula. Some locales also accept the
+/// full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
 impl Report {
@@ -75,7 +76,8 @@ impl Report {
     }
 }
 
-/// Formats a JSON value as a cell. A list of names is separated by spaces, and null is empty.
+/// Formats a JSON value as a CSV cell. A list of names is joined with spaces, and null becomes an
+/// empty cell.
 fn cell(value: Value<'_>) -> String {
     if let Some(text) = value.str() {
         return text_cell(&text);

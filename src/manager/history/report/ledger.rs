@@ -59,12 +59,12 @@ pub(super) enum TimeUse {
     Unobserved(UnobservedCause),
 }
 
-/// The periods in which `cause` would explain that a target's state is unknown.
+/// A possible cause of unobserved time, with the periods to which it applies.
 pub(super) struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
-    /// The only state that this cause can explain, or `None` if it can explain both the stale and
-    /// the unknown state.
+    /// Restricts this explanation to the time in which the target had this state. If `None`, it
+    /// applies to both `State::Stale` and `State::Unknown`.
     pub state: Option<State>,
 }
 
@@ -133,7 +133,7 @@ impl Ledger {
         self.0.first().map(|(span, _)| span.from)
     }
 
-    /// Sums the time within `period`.
+    /// Returns how much of `period` was up, down, excluded and unobserved.
     pub fn totals(&self, period: Span) -> TimeTotals {
         let first = self.0.partition_point(|(span, _)| span.until <= period.from);
         let mut totals = TimeTotals::default();
@@ -159,7 +159,8 @@ impl Ledger {
     }
 }
 
-/// Classifies the time `at`, which must not be excluded by maintenance.
+/// Classifies the moment `at` as up, down or unobserved. The caller must already have handled
+/// excluded maintenance.
 fn use_at(at: Wall, changes: &[StateChange], explanations: &[Explanation]) -> TimeUse {
     let passed = changes.partition_point(|(from, _)| *from <= at);
     let state = changes[..passed].last().map_or(State::Stale, |(_, state)| *state);

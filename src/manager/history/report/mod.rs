@@ -4,9 +4,10 @@
 //! A report covers the targets that existed during its window, each under the group that it had
 //! then.
 //!
-//! A target's probe statistics are summed over its rows. Its period is the part of the window in
-//! which an agent was scheduled to probe it. Gaps without results in that period lower `observed`
-//! and affect nothing else. Outages come from the target's timeline, as they do in the live view.
+//! A target's probe statistics are summed over all its agents. Its period is the part of the window
+//! in which an agent was scheduled to probe it. Gaps without results in that period lower
+//! `observed` and affect nothing else. Outages come from the target's timeline, as they do in the
+//! live view.
 //!
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
@@ -43,7 +44,7 @@ pub(crate) use request::{Format, ReportRequest, UnobservedRule};
 /// The default length of a report's window.
 pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
-/// The statistics of one target as seen by one agent, or the sum of several such statistics.
+/// The statistics of one target as seen by one agent, or a total over several agents or targets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReportStats {
     pub counted: ProbeCounts,
@@ -53,7 +54,7 @@ pub struct ReportStats {
     /// The time for which the targets existed, broken down into up, down, excluded and unobserved.
     /// It is empty in per-agent statistics.
     pub(crate) time: TimeTotals,
-    /// The excluded time that is due to maintenance windows that were added retroactively.
+    /// The time excluded from uptime by maintenance windows that were added retroactively.
     pub(crate) excluded_afterwards_ms: u64,
     /// The most recently seen certificate. In statistics that combine several agents or targets,
     /// this is the [`worst`] one.
@@ -68,7 +69,7 @@ pub struct ProbeCounts {
     pub estimated: u64,
     /// The latencies of successful probes.
     pub latencies: Histogram,
-    /// The number of successful results that have no latency, such as those of heartbeats.
+    /// The number of successful results that have no latency, such as heartbeat check-ins.
     untimed: u64,
     /// The share of connections that needed a retransmission.
     pub loss: Ratio,
@@ -186,8 +187,8 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
     build(data, fleet, request, &Selection::default())
 }
 
-/// Builds a report on the targets, groups and agents in `part`, from the histories in the data
-/// directory `data`.
+/// Builds a report on the targets, groups and agents that `part` selects, from the histories in the
+/// data directory `data`.
 pub(crate) fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
@@ -218,8 +219,8 @@ pub(crate) fn build(
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
     let mut sites = past.sites(window, part, evaluated_at);
     sites.retain(|site| {
-        // An agent that is in a group now may have been at another customer's site during the
-        // report's period.
+        // Select sites by their group membership during the report's period, because an agent that
+        // is in the group now may have been at another customer's site then.
         let is_selected = if part.has_only_groups() {
             catalogue.was_member(part, &site.name, window)
         } else {
@@ -251,12 +252,14 @@ pub(crate) fn build(
 }
 
 impl Report {
-    /// Returns the uptime in `stats`, counting unobserved time as the report's rule specifies.
+    /// Returns the uptime in `stats`. Unobserved time is either ignored or counted as downtime, as
+    /// the request specifies.
     fn uptime_of(&self, stats: &ReportStats) -> Ratio {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
-            // A single agent is responsible only for the time in which it was scheduled to probe.
+            // Per-agent statistics don't track unobserved time, so use the time for which the agent
+            // was scheduled to probe as the minimum total.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
@@ -287,7 +290,8 @@ impl Report {
         self
     }
 
-    /// Returns the share of an agent's connections to the report's targets that lost a packet.
+    /// Returns the share of an agent's connections that lost a packet, over all of the report's
+    /// targets.
     pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
@@ -317,7 +321,8 @@ fn target_report(
     }
     let existed = past.existed(label, part);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
-    // A report that ends now includes newly added targets that no manager has loaded yet.
+    // If the report ends now, include a target that was just added to the fleet file, even though
+    // no manager has loaded it yet.
     let is_new = target.added() == window.until;
     if existed.is_empty() && !is_migrated && !is_new {
         return None;
@@ -325,8 +330,8 @@ fn target_report(
 
     let end = existed.iter().next_back().unwrap_or(last_selected).until;
     let group = target.group_at(end.before(Duration::from_millis(1)));
-    // A group's report must not reveal the name that a target was given after it moved to another
-    // group.
+    // In a group's report, use the name that the target had while it was in the group, so as not to
+    // reveal a name that another group gave it later.
     let name = if part.has_only_groups() { target.name_in(group) } else { target.name() };
     let (all, mut agents) = statistics(past, label, part);
     agents.retain(|(agent, _)| {
@@ -373,7 +378,8 @@ fn statistics(
     (all, agents)
 }
 
-/// Returns statistics with only uptime and scheduled time filled in, for one agent or for all.
+/// Returns statistics for one agent or for all agents, with only the uptime and the scheduled time
+/// filled in.
 fn availability(
     past: &HistoryWindow<ProbeCounts>,
     target: &Name,
@@ -419,8 +425,8 @@ fn add_to_groups(
     }
 }
 
-/// If several targets have had the same name, adds a suffix to tell them apart. The one whose
-/// unique name in the catalogue equals the shared name gets no suffix.
+/// Adds a suffix to the names of targets that have shared a name, to tell them apart. The target
+/// that holds the name in the catalogue keeps it unchanged.
 fn make_names_unique(targets: &mut [TargetReport]) {
     let keeping = targets.iter().filter(|target| target.name == target.label);
     let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
@@ -441,7 +447,7 @@ fn make_names_unique(targets: &mut [TargetReport]) {
     }
 }
 
-/// Returns the outages of `targets`, with the names and agents that the report shows.
+/// Returns the outages of `targets`, using the target and agent names that the report shows.
 fn list_outages(
     past: &HistoryWindow<ProbeCounts>,
     targets: &[TargetReport],

@@ -1,4 +1,4 @@
-//! The parameters of a report: its period, zone, rules and format.
+//! The parameters of a report: its period, time zone, uptime rules and format.
 
 use super::Report;
 use crate::base::keyword::words;
@@ -61,10 +61,11 @@ impl ReportRequest {
         Ok(ReportRequest { month: Some(month), ..ReportRequest::new(period, now, zone.clone()) })
     }
 
-    /// Sets the customer's name. If `patterns` select a single group, this is the group's title,
-    /// and otherwise it is the title of the status page.
+    /// Sets the customer's name to the title of the group that `patterns` select. If they don't
+    /// select a single group, uses the title of the status page.
     pub fn for_customer(self, fleet: &Fleet, patterns: &[Pattern]) -> ReportRequest {
-        // A report on the past can select a group that is no longer in the fleet.
+        // Take the group's name directly from the pattern, because a report can cover a group that
+        // is no longer in the fleet.
         let named: Option<Name> = match patterns {
             [only] => only.as_str().strip_prefix(GROUP).and_then(|name| name.parse().ok()),
             _ => None,

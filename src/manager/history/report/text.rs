@@ -52,7 +52,7 @@ impl Report {
         out
     }
 
-    /// Formats the heading, with the customer, the exact period and the zone.
+    /// Formats the heading, with the customer, the exact period and the time zone.
     fn heading(&self) -> String {
         let mut heading = "Report".to_string();
         if let Some(customer) = &self.request.customer {
@@ -204,8 +204,8 @@ impl Report {
         following_table(["SITE OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
     }
 
-    /// Lists the connections that lost a packet. Sites are listed separately, because an average
-    /// over all of them would hide a single bad internet connection.
+    /// Lists the packet loss of connections by site, because an average over all sites would hide a
+    /// single bad internet connection.
     fn packet_loss_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {
@@ -225,8 +225,8 @@ impl Report {
         following_table(["PACKET LOSS", "SITE", "COUNT", "PART"], rows)
     }
 
-    /// Lists per-agent uptime for each target that some agent saw down for noticeably longer than
-    /// the target's overall downtime.
+    /// Lists the uptime per agent, for targets where one agent saw noticeably more downtime than
+    /// the target had overall.
     fn partly_up_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {

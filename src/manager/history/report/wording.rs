@@ -17,13 +17,14 @@ use crate::model::{Failure, Name, Wall};
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of agents listed by name in the note on missing results.
 const AGENTS_LISTED_MAX: usize = 20;
-/// Minimum length of a listed unobserved period. Shorter periods are included in the totals, but
-/// listed only in JSON.
+/// Minimum length of an unobserved period that is listed in text and HTML reports. Shorter periods
+/// still count in the totals, and are listed in JSON.
 const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// The period from the first target's last result until all targets were observed again.
+    /// The period from when the first of the targets became unobserved until all of them were
+    /// observed again.
     pub span: Span,
     pub cause: UnobservedCause,
     pub targets: BTreeSet<&'r str>,
@@ -34,7 +35,7 @@ impl Report {
         self.request.zone.local(at)
     }
 
-    /// Describes the exact period, and names the zone.
+    /// Describes the report's exact period, including its time zone.
     pub(super) fn describe_period(&self) -> String {
         let period = format!("{} to {}", self.local(self.since), self.local(self.until));
         match self.request.zone.name() {
@@ -74,7 +75,7 @@ impl Report {
         format!("Not final: {}.", reasons.join(", and "))
     }
 
-    /// Returns the sentences that qualify the figures. They are not escaped.
+    /// Returns the caveats that apply to the report's statistics, as unescaped sentences.
     pub(super) fn caveats(&self) -> Vec<String> {
         let mut caveats = Vec::new();
         if self.request.unobserved == UnobservedRule::Down {
@@ -124,8 +125,8 @@ impl Report {
         all
     }
 
-    /// Lists `names`, or describes them collectively if they are all the targets of the report or
-    /// of a group.
+    /// Formats `names` as a list, or as a collective description if they make up the whole report
+    /// or a whole group.
     pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
         let names: Vec<&str> = names.into_iter().collect();
         let count = format_count(names.len() as u64);
@@ -153,8 +154,8 @@ impl Report {
         self.list_targets(entry.targets.iter().map(Name::as_str))
     }
 
-    /// Describes when a maintenance window was added retroactively, or returns `None` if it was
-    /// added before it began.
+    /// Returns a note that says when a retroactive maintenance window was added, or `None` if the
+    /// window was added before it began.
     pub(super) fn describe_late_entry(&self, entry: &MaintenanceEntry) -> Option<String> {
         let entered = self.local(entry.entered_afterwards?);
         Some(format!("entered afterwards, on {}", entered.date_and_minute()))

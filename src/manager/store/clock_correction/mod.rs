@@ -43,7 +43,7 @@ const CLOCK_SETS_MAX: usize = 4096;
 /// The placeholder `seq` for a boot whose time is known from a keepalive, but whose `clock` record
 /// has not arrived yet. This value is stored on disk.
 const AWAITED: u64 = u64::MAX;
-/// Clocks are assumed to drift by at most 1/N, where N is this value. This limits how far a delayed
+/// Clocks are assumed to drift by at most one part in this many. This limits how far a delayed
 /// keepalive can shift the estimated boot time.
 const MAX_DRIFT_DIVISOR: i64 = 3_000;
 
@@ -60,8 +60,8 @@ struct Offset {
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
-    /// Whether the boot time is only a guess. For lack of better evidence, the guess assumes that
-    /// this boot's last record came directly before the next boot.
+    /// Whether the boot time was estimated, for lack of better evidence, by assuming that the host
+    /// rebooted right after this boot's last record.
     is_estimate: bool,
 }
 
@@ -81,7 +81,8 @@ impl Clocks {
             runs.entry(epoch).or_default().push(offset);
         }
 
-        // The latest offset doesn't apply to another machine that had the same name.
+        // Use the latest clock offset only if it was measured on this machine, and not on another
+        // one with the same agent name.
         let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
         let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
         Clocks { runs, default_ahead_ms }
@@ -94,7 +95,7 @@ impl Clocks {
         at.offset_by(ahead_ms.saturating_neg())
     }
 
-    /// Returns whether the converted time of this record is only an estimate.
+    /// Returns whether the clock offset that corrects this record's timestamp is only an estimate.
     pub fn is_estimate(&self, epoch: Epoch, seq: u64) -> bool {
         self.offset(epoch, seq).is_some_and(|offset| offset.is_estimate)
     }
@@ -105,7 +106,7 @@ impl Clocks {
     }
 }
 
-/// Rounds an offset within the tolerance to zero, so that good clocks keep their exact timestamps.
+/// Rounds a small clock offset to zero, so that accurate clocks keep their exact timestamps.
 fn ignore_small(ms: i64) -> i64 {
     if is_near(ms, 0) { 0 } else { ms }
 }
@@ -172,8 +173,8 @@ impl AgentState {
             self.announced_epochs.clear();
         }
 
-        // On a slow link, the range of possible offsets is wide. Prefer the previous offset, then
-        // zero, then the midpoint.
+        // Choose a clock offset from the possible range, which is wide on a slow link. In order of
+        // preference, use the previous offset, zero, or the midpoint.
         let min_ms = diff_ms(at, between[1]);
         let max_ms = diff_ms(at, between[0]);
         let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
@@ -231,12 +232,12 @@ impl AgentState {
         Some(HostUptime { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
     }
 
-    /// Returns how far to shift the estimated boot time from `previous_ms`, based on a new
-    /// keepalive.
+    /// Returns how far a new keepalive shifts the estimated boot time from `previous_ms`.
     ///
     /// A delayed keepalive makes the boot appear later, so a forward shift is limited to plausible
-    /// drift. If both wall clocks agree, however, there was no delay. The host was suspended, its
-    /// uptime stood still, and the whole shift is real.
+    /// clock drift. The limit doesn't apply if the agent's and the manager's wall clocks agree. In
+    /// that case, the keepalive was not delayed, and the shift comes from a suspend, during which
+    /// the host's uptime stood still.
     fn boot_time_shift(&self, previous_ms: i64, at: Wall, up_ms: u64, now: Wall) -> i64 {
         let shift_ms = diff_ms(now, Wall(up_ms)).saturating_sub(previous_ms);
         if is_near(diff_ms(at, now), 0) {
@@ -246,10 +247,12 @@ impl AgentState {
         shift_ms.min(signed(elapsed_ms) / MAX_DRIFT_DIVISOR)
     }
 
-    /// Decides, after a restart of the manager, whether its clock was wrong before the restart.
+    /// Checks, after a restart of the manager, whether the manager's clock was wrong before the
+    /// restart.
     ///
-    /// If the boot time has changed and the two clocks now agree better, the manager's clock was
-    /// wrong, and the earlier measurements are shifted. Otherwise, they are kept for good.
+    /// It was wrong if the host's boot time has changed and now agrees better with the agent's
+    /// clock. The earlier measurements are then corrected. If the boot time has changed in any
+    /// other way, they are marked as final.
     fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
         match previous_ms {
             Some(previous_ms) if is_near(previous_ms, booted_ms) => {}
@@ -270,7 +273,8 @@ impl AgentState {
             Some(set) if set.seq == AWAITED || set.ahead_ms.is_none() => {
                 set.ahead_ms = Some(set.base_ms.saturating_sub(booted_ms));
             }
-            // The agent's clock was stepped, and the `clock` record has not arrived yet.
+            // Discard the measurement, because the agent's clock was stepped and the `clock` record
+            // for that step has not arrived yet.
             Some(set) if !is_near(set.base_ms, measured.base_ms) => {}
             Some(set) => {
                 if !set.booted_ms().is_some_and(|known_ms| is_near(known_ms, booted_ms)) {
@@ -301,12 +305,12 @@ impl AgentState {
             .find_map(ClockSetting::booted_ms)
     }
 
-    /// Creates the clock entries for the new epoch that an agent starts after being restored from a
-    /// snapshot (a fork), unless it already has some.
+    /// Creates the `ClockSetting`s for a fork, unless it already has some. A fork is the new epoch
+    /// that an agent starts after being restored from a snapshot.
     ///
-    /// The fork continues with the clock setting that applied at the last common record. Later
-    /// entries of the parent epoch don't apply, because the restore has undone them. The restore
-    /// has also rewound the host's uptime, so the boot time comes from the latest keepalive.
+    /// The fork inherits the clock setting of the last record that it shares with its parent epoch,
+    /// because the restore has undone any later ones. The restore has also rewound the host's
+    /// uptime, so the boot time comes from the latest keepalive.
     pub fn record_fork(&mut self, fork: &Fork) {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
@@ -331,7 +335,8 @@ impl AgentState {
         self.clock_sets.insert(last + 1, set);
     }
 
-    /// Collects the clock evidence in a received record. Returns whether it is a `clock` record.
+    /// Updates the history of the agent's clock from a received record. Returns whether it is a
+    /// `clock` record.
     pub fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
             Body::Clock { boot, up_ms } => {
@@ -346,7 +351,8 @@ impl AgentState {
         }
     }
 
-    /// Extends the uptime range of the entry that covers `record` to include that record.
+    /// Extends the uptime range of the `ClockSetting` that applies to `record`, so that the range
+    /// includes the record.
     fn extend_uptime_range(&mut self, epoch: Epoch, record: &Record) {
         let mut sets = self.clock_sets.iter_mut();
         let Some(set) = sets.rfind(|set| set.epoch == epoch && set.seq <= record.seq) else {
@@ -358,17 +364,16 @@ impl AgentState {
         }
     }
 
-    /// Adds an entry for a `clock` record.
+    /// Adds a `ClockSetting` for a `clock` record.
     fn record_clock_step(&mut self, epoch: Epoch, record: &Record, boot: String, up_ms: u64) {
-        // Every run begins with a `start` record and a `clock` record. Make the entry apply to
-        // both.
+        // Apply an agent run's first clock setting from sequence number 0, so that it also covers
+        // the `start` record that precedes the `clock` record.
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // While the manager's disk is failing, the manager can't detect that an agent was restored
-        // from a snapshot, so this record may already have arrived under the previous epoch. Remove
-        // the clock correction that its first arrival added, so that it doesn't shift the timestamps
-        // of the previous epoch.
+        // Remove any clock setting that this same record added under another epoch, so that it
+        // doesn't shift that epoch's timestamps. A record can arrive under two epochs if the agent
+        // was restored from a snapshot while the manager's disk was failing.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -377,7 +382,7 @@ impl AgentState {
             set.epoch == epoch || !is_same_record
         });
 
-        // Ignore small steps, which only correct drift, and records that arrive twice.
+        // Ignore duplicate `clock` records, and small clock steps that only correct drift.
         let previous = self.clock_sets.iter().rfind(|set| set.epoch == epoch && set.seq <= seq);
         if previous.is_some_and(|set| is_near(set.base_ms, base_ms)) {
             return;
@@ -390,8 +395,8 @@ impl AgentState {
             }
         }
         if self.clock_sets.is_empty() {
-            // Earlier runs have no clock entry. Fix their offset now, so that it doesn't change
-            // along with the current offset.
+            // Pin the clock offset of the agent's earlier runs, which have no `ClockSetting`, so
+            // that it doesn't change along with the current offset.
             self.otherwise_ms.get_or_insert(0);
         }
 
@@ -408,7 +413,7 @@ impl AgentState {
         });
     }
 
-    /// Inserts an entry in record order, and drops the oldest entries beyond the limit.
+    /// Inserts a clock setting in record order, and drops the oldest ones beyond the limit.
     fn insert_set(&mut self, new: ClockSetting) {
         let new_rank = self.announced_rank(new.epoch);
         let first_later = self.clock_sets.iter().position(|set| {
@@ -428,7 +433,7 @@ impl AgentState {
         self.announced_epochs.iter().position(|range| range.epoch == epoch)
     }
 
-    /// Computes the clock offset of every entry, in record order.
+    /// Computes the clock offset of every `ClockSetting`, in record order.
     ///
     /// The time of a boot comes from keepalives if there were any, and is otherwise estimated from
     /// the next boot. For that reason, the boots are processed from newest to oldest.
@@ -448,15 +453,16 @@ impl AgentState {
         by_boot.into_iter().rev().flatten()
     }
 
-    /// Returns the boot time of a host whose agent was connected during that boot.
+    /// Returns the host's boot time according to the keepalives that the agent sent during that
+    /// boot, if there were any.
     fn date_by_keepalives(&self, boot: &[ClockSetting]) -> Option<BootTime> {
         let earliest = boot.iter().find_map(ClockSetting::booted_ms);
         let ms = earliest.or_else(|| self.booted_ms(&boot[0].boot))?;
         Some(BootTime { ms, is_estimate: false })
     }
 
-    /// Computes the clock offsets of one boot's entries. If the boot time is unknown, the latest
-    /// known offset is used.
+    /// Computes the offset for each clock setting of one boot. If the boot time is unknown, the
+    /// latest known offset is used.
     fn offsets_in_boot(
         &self,
         boot: &[ClockSetting],
@@ -466,7 +472,8 @@ impl AgentState {
         let mut booted_ms = booted.map(|booted| booted.ms);
         let mut offsets = Vec::new();
         for set in boot {
-            // After a suspend, the host appears to have booted later.
+            // Prefer the boot time that was measured for this clock setting, because a suspend
+            // makes the host appear to have booted later.
             booted_ms = set.booted_ms().or(booted_ms);
             let ahead_ms = ignore_small(match booted_ms {
                 Some(booted_ms) => set.base_ms.saturating_sub(booted_ms),
@@ -480,9 +487,9 @@ impl AgentState {
     /// Estimates when the host booted, if the agent never connected between that boot and the next
     /// one.
     ///
-    /// The agent's clock is first assumed to be right, and then to have its latest known offset. An
-    /// assumption is accepted if it puts the boot's records between the `earlier` boots and
-    /// `next_ms`. If neither does, the boot is estimated to have ended at `next_ms`.
+    /// Two clock offsets are tried in turn: zero and the latest known offset. An offset is accepted
+    /// if it puts the boot's records after the `earlier` boots and before `next_ms`. If neither
+    /// does, the boot's last record is assumed to be at `next_ms`.
     fn date_by_own_clock(
         &self,
         boot: &[ClockSetting],
@@ -509,7 +516,8 @@ impl AgentState {
         Some(BootTime { ms: next_ms.saturating_sub(signed(last_up_ms)), is_estimate: true })
     }
 
-    /// Adjusts the measurements after the manager's clock was stepped by `by_ms`.
+    /// Adjusts the measured boot times and clock offsets after the manager's clock was stepped by
+    /// `by_ms`.
     pub fn move_times(&mut self, by_ms: i64) {
         if let Some(offset_ms) = &mut self.clock_offset_ms {
             *offset_ms = offset_ms.saturating_sub(by_ms);
@@ -521,7 +529,8 @@ impl AgentState {
             *booted_ms = booted_ms.saturating_add(by_ms);
         }
 
-        // A small step only corrects drift, so the earlier measurements were right at the time.
+        // Don't adjust the measured offsets for a small clock step. Such a step only corrects
+        // drift, so the offsets were right when they were measured.
         if is_near(by_ms, 0) {
             return;
         }

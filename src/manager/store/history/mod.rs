@@ -1,9 +1,10 @@
-//! One agent's history: its record lines, stored unchanged in segments, by epoch.
+//! One agent's history: its record lines, stored unchanged in segment files and grouped by epoch
+//! (run of the agent).
 //!
-//! The last sequence number in an epoch's segments is the point from which the agent resumes. A
-//! crash before an acknowledgement therefore only causes duplicates, which are skipped. A record
-//! that would leave a hole is an error and ends the session. [`Runs`] separately tracks where each
-//! epoch ended and how much of it retention has deleted.
+//! The agent resumes sending after the last sequence number in an epoch's segments. A crash before
+//! an acknowledgement therefore only causes duplicates, which are skipped. A record that would
+//! leave a gap in the sequence numbers is an error and ends the session. [`Runs`] separately tracks
+//! where each epoch ended and how much of it retention has deleted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -49,8 +50,8 @@ pub struct History {
     runs: Runs,
     /// The appender for the epoch that was written most recently.
     writer: Option<Appender>,
-    /// Whether any of the writer's records came from the agent, as opposed to markers for lost
-    /// records, which the manager writes itself.
+    /// Whether `writer` has received any records from the agent. Markers for lost records don't
+    /// count, because the manager writes those itself.
     has_received: bool,
     /// The positions of records that are safely on disk, but have not been acknowledged to the
     /// agent yet.
@@ -85,11 +86,13 @@ fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())
 }
 
-/// Adds the runs that have only unreadable segments to `runs`, with the order in their file names.
+/// Adds each agent run that has only unreadable segments to `runs`, with the `order` number from
+/// its file names.
 ///
 /// A failed write or a power cut can leave a run's first segment empty, and the index ignores such
-/// a file. The run must keep its order so that the next write replaces the file. Otherwise, readers
-/// would find the run under two orders, and the audit would report the empty one as missing.
+/// a file. The run must keep its number so that the next write replaces the file. Otherwise,
+/// readers would find the run under two numbers, and the audit would report the empty one as
+/// missing.
 fn reserve_orders(runs: &mut Runs, index: &Index, agent: Id) -> Result<()> {
     for segment in list_segments(&index.dir)? {
         if !runs.contains(segment.epoch) && index.epoch(segment.epoch).is_none() {
@@ -111,7 +114,8 @@ impl History {
         Ok(history)
     }
 
-    /// Opens a history by id alone. Retention needs this for agents that have left the fleet.
+    /// Opens a history by agent id, without a name. This lets the retention policy shrink the
+    /// histories of agents that have left the fleet.
     pub fn reopen(data: &Path, agent: Id) -> Result<History> {
         let dir = agent_state::history_dir(data, agent);
         files::ensure_dir(&dir)?;
@@ -195,7 +199,8 @@ impl History {
     /// Records that `epoch` branched off an earlier epoch after a restore from a snapshot, so that
     /// its first record is `after + 1`.
     pub fn begin_after(&mut self, epoch: Epoch, after: u64) -> Result<()> {
-        // If the epoch already has records, its start is known.
+        // Set the starting sequence number only if the epoch has no records yet, because it is
+        // already known once there are any.
         if self.cursor(epoch) == 0 && after > 0 {
             self.runs.record_deletion(&SegmentHeader { last: after, ..self.tail(epoch) });
             // Save now, so that the sequence numbers up to `after` never look like lost records.
@@ -214,8 +219,8 @@ impl History {
     ///
     /// # Errors
     ///
-    /// Fails if the record doesn't directly follow the previous one, or if a switch to another
-    /// epoch fails to store the previous epoch.
+    /// Fails if the record doesn't directly follow the previous one, or if it starts another epoch
+    /// and the previous epoch's records can't be stored.
     pub fn push(&mut self, epoch: Epoch, record: &Record, line: &str) -> Result<bool> {
         let span = record.span();
         let cursor = self.cursor(epoch);
@@ -244,7 +249,8 @@ impl History {
         if through <= self.cursor(epoch) {
             return Ok(());
         }
-        // The marker for lost records must not become durable before the records that precede it.
+        // Sync the preceding records first, so that the marker for lost records can't become
+        // durable before they do.
         let cursor = self.durable_cursor(epoch, SyncTrust::Lost)?;
         let span = SeqSpan { first: cursor + 1, seq: through };
         let body = Body::Gap { first: span.first, why };
@@ -284,7 +290,8 @@ impl History {
         };
         writer.segment_bytes_max = self.segment_bytes;
         if writer.begins_segment() {
-            // Sync the old segment now, because after a restart only the newest segment is synced.
+            // Sync the old segment before starting a new one, because crash recovery only syncs the
+            // newest segment.
             writer.sync()?;
         }
         let written = writer.write()?;
@@ -361,8 +368,8 @@ impl History {
         }
 
         let mut boundaries = self.index.edges_in(segment);
-        // Don't summarize the last record, because an agent that still holds this run verifies that
-        // record's checksum.
+        // Don't summarize the segment's last record, because an agent that still has that record
+        // will verify its checksum.
         boundaries
             .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
@@ -391,8 +398,8 @@ impl History {
         let end = self.end_of_oldest(epoch)?;
         let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
         self.runs.record_deletion(&end);
-        // Save first, so that deleted records never appear to be lost. If that fails on a full
-        // disk, try again after the deletion has freed space.
+        // Record the deletion on disk first, so that deleted records never appear to be lost. If
+        // that fails on a full disk, try again after the deletion has freed space.
         let saved = self.save_runs();
         self.index.remove_through(epoch, through, None)?;
         saved.or_else(|_| self.save_runs())?;
@@ -405,9 +412,9 @@ impl History {
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));
         };
-        // Prefer the segment's own end to the start of the next one, because a segment lost between
-        // them must not count as deleted. If the file itself is gone, fall back to the start of the
-        // next segment.
+        // Use the start of the next segment only if the oldest segment's file is gone. The
+        // segment's own end is better, because a segment that was lost between the two must not
+        // count as deleted.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

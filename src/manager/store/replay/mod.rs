@@ -48,8 +48,8 @@ pub fn replay(
     replay_period(dir, clocks, Span { from: since, ..Span::ALL }, each)
 }
 
-/// Like [`replay`], but also skips the segments after `period`. The first of these is still read,
-/// because it shows when a gap at the end of the period ended.
+/// Like [`replay`], but also skips the segments after `period`, except for the first one. That
+/// segment shows when a gap in the records at the end of the period ended.
 pub(crate) fn replay_period(
     dir: &Path,
     clocks: &Clocks,
@@ -101,7 +101,8 @@ pub fn read_ahead<'s>(
     Ok(batches.into_iter().flatten())
 }
 
-/// Like [`replay`], but passes the unparsed lines, with verified checksums.
+/// Like [`replay`], but passes each record to the callback as an unparsed line, after verifying its
+/// checksum.
 pub fn lines(
     dir: &Path,
     clocks: &Clocks,
@@ -117,7 +118,8 @@ fn lines_within(
     period: Span,
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    // Epochs are numbered in order of arrival, which can differ from the order in which they ran.
+    // Sort the epochs (runs of the agent) by start time, because they are numbered in the order in
+    // which they reached the manager, not in which they ran.
     let mut dated = Vec::new();
     let mut start = None;
     for segments in epochs(dir)? {
@@ -147,7 +149,7 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     if until == Span::ALL.until {
         return segments.len();
     }
-    // Count a segment as being after `until` only if both its first and its last record are,
+    // Check both the first and the last timestamp before treating a segment as later than `until`,
     // because the clock may have been set back.
     let later = segments.iter().rev().take_while(|segment| {
         let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
@@ -185,7 +187,8 @@ pub(super) fn first_since(
     firsts
 }
 
-/// Returns the last run that ended before `since`, and the corrected time of its last record.
+/// Returns the last run of the agent that ended before `since`, and the clock-corrected time of its
+/// last record.
 pub(crate) fn last_end_before(
     dir: &Path,
     clocks: &Clocks,
@@ -200,7 +203,7 @@ pub(crate) fn last_end_before(
     Ok(None)
 }
 
-/// Returns the corrected time of a segment's first record, or `None` if it can't be read.
+/// Returns the clock-corrected time of a segment's first record, or `None` if it can't be read.
 pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let mut scanner = Scanner::open(&dir.join(&segment.name), segment.first).ok()?;
     let record = loop {
@@ -213,7 +216,7 @@ pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Opti
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))
 }
 
-/// Returns the corrected time of a segment's last record, or `None` if that is unknown.
+/// Returns the clock-corrected time of a segment's last record, or `None` if that is unknown.
 fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
     // Ignore the timestamp of a marker for lost records, because it may have been written long

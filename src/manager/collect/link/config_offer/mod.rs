@@ -3,8 +3,8 @@
 //!
 //! An agent only accepts a revision whose counter is higher than that of its current one. Since the
 //! fleet may change again before the agent has answered, several offers can be in flight. Each
-//! offer therefore gets a counter above all earlier ones, and each answer updates what the agent is
-//! known to have, even if it refers to an offer that has been superseded.
+//! offer therefore gets a counter above all earlier ones. Every answer, even one to a superseded
+//! offer, tells the manager which revision the agent now has.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const OFFER_AGAIN: Duration = Duration::from_secs(120);
 pub(super) struct AgentConfig {
     /// The targets that the fleet assigns to the agent.
     assigned: Arc<[Target]>,
-    /// The targets, converted to a form that the agent supports.
+    /// The assigned targets, rewritten to use only the features that the agent supports.
     adapted: Arc<[Target]>,
     pub(super) hash: ContentHash,
     pub(super) limitations: Arc<Limitations>,
@@ -42,7 +42,8 @@ impl Link {
     /// connected.
     pub fn set_targets(&self, targets: Vec<Target>) {
         let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
-        // Hashing a large configuration takes a while, so it is done without the lock.
+        // Don't hold the lock while building the configuration, because hashing a large one is
+        // slow.
         let capabilities = lock(&self.inner).capabilities.clone();
         let mut config = AgentConfig::new(targets.into(), &capabilities);
 
@@ -68,8 +69,8 @@ impl Link {
 
     /// Ends the link to an agent that was removed from the fleet.
     ///
-    /// A connected agent is first sent an empty configuration, so that it stops probing. From now
-    /// on, all its messages are ignored except the confirmation of that configuration.
+    /// A connected agent is first sent an empty configuration, so that it stops probing. All
+    /// further messages from the agent are ignored, except the confirmation of that configuration.
     pub fn leave(self: &Arc<Link>) {
         let mut inner = lock(&self.inner);
         if inner.is_leaving || self.is_stopped() {
@@ -165,8 +166,8 @@ impl Link {
         if has_left {
             self.end_after_leaving("it has stopped probing");
         }
-        // Wake the sending thread. If an edit was undone before the agent applied it, the earlier
-        // configuration must now be sent again.
+        // Wake the sending thread. If a fleet edit was undone while its configuration was in
+        // flight, the earlier configuration must now be sent again.
         self.notifier.notify();
         self.publish();
     }
@@ -180,8 +181,8 @@ impl Link {
         current: Option<Revision>,
     ) {
         let mut inner = lock(&self.inner);
-        // A configuration that this manager sent before it restarted can reach the agent late, and
-        // take the revision number that the rejected one also used.
+        // Detect a rejection caused by a revision number that is already in use. This happens if a
+        // configuration that this manager sent before it restarted reaches the agent late.
         let was_overtaken = current.as_ref().is_some_and(|current| {
             current.owner == self.manager.identity.id
                 && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)

@@ -1,4 +1,5 @@
-//! The receiving side of a session: passes records to the board and tracks the agent's status.
+//! The receiving side of a session: passes an agent's records on for evaluation and storage, and
+//! tracks the agent's status.
 //!
 //! This code never waits for the disk. It hands all disk work to [`Store`].
 
@@ -26,8 +27,8 @@ use crate::sys::clock;
 /// the disk's status changes, up to one every 50 ms.
 const CONTROL_MESSAGES_MAX: usize = 200;
 const RATE_WINDOW: Duration = Duration::from_secs(10);
-/// Maximum number of runs (one per start of the agent) that an agent may list in one session. About
-/// this many runs fit in an agent's spool.
+/// Maximum number of runs (one per start of the agent) that an agent may list in one session. This
+/// is roughly how many fit in the agent's on-disk spool.
 const RUNS_MAX: usize = 16_384;
 /// Maximum size of a batch of records, in lines and in bytes.
 const BATCH_LINES: usize = 256;
@@ -35,14 +36,14 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
 /// window, which shrinks to 12 KiB when acknowledgements are late.
 const UNSYNCED_MAX: usize = 8 * 1024;
-/// Minimum time between two notifications to the embedded agent that a remote agent has delivered
+/// Minimum interval at which the manager tells its embedded agent that a remote agent has delivered
 /// records.
 const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 
 pub(super) struct Intake {
     link: Arc<Link>,
     store: Arc<Store>,
-    /// The epoch of the incoming records.
+    /// The epoch (run of the agent) to which the incoming records belong.
     epoch: Option<Epoch>,
     /// The epochs (runs of the agent) that the agent has reported in this session.
     listed: HashSet<Epoch>,
@@ -74,7 +75,8 @@ impl Intake {
         }
     }
 
-    /// Processes incoming lines until the session ends, and returns the reason as an error.
+    /// Processes incoming lines until the session ends. Always returns an error, which says why the
+    /// session ended.
     pub(super) fn read(&mut self, reader: &mut ChannelReader) -> Result<Infallible> {
         let peer = reader.stream().peer().filter(|ip| !ip.is_loopback());
         let mut record_delivery_at = Mono(0);
@@ -100,12 +102,14 @@ impl Intake {
 
     /// Handles one line from the agent. An error ends the session.
     pub(super) fn line(&mut self, line: &[u8]) -> Result<()> {
-        // A socket that was shut down can still deliver data if the peer keeps sending.
+        // Stop reading once the session is over, because a socket that was shut down can still
+        // deliver data if the peer keeps sending.
         if self.link.is_session_over() {
             return Err(Error::new("ended"));
         }
         if self.link.is_leaving() {
-            // Ignore everything but the confirmation of the agent's final, empty configuration.
+            // The agent was removed from the fleet, so accept only its confirmation that it has
+            // applied the final, empty configuration.
             return match Message::parse(line) {
                 Ok(reply @ Message::Applied(_)) => self.message(reply),
                 _ => Ok(()),
@@ -124,7 +128,7 @@ impl Intake {
     }
 
     fn message(&mut self, message: Message) -> Result<()> {
-        // The rate limit applies only to keepalives and replies to configurations.
+        // Rate-limit only keepalives and the agent's replies to configuration messages.
         if !matches!(message, Message::Now { .. } | Message::Epoch(_)) {
             let now = clock::mono();
             self.beats.retain(|at| now.since(*at) < RATE_WINDOW);
@@ -175,10 +179,10 @@ impl Intake {
         Ok(())
     }
 
-    /// Passes the current batch of records to the board, and queues it for storage.
+    /// Passes the current batch of records on for evaluation, and queues it for storage.
     pub(super) fn flush(&mut self) {
-        // Once this link is stopped, another link may be writing to the history. Dropping the batch
-        // is safe, because the agent resends unacknowledged records.
+        // Drop the batch if this link is stopped, because another link may be writing to the
+        // history. The agent will resend the unacknowledged records.
         if self.batch.is_empty() || self.link.is_stopped() {
             return;
         }
@@ -196,7 +200,7 @@ impl Intake {
         });
         let now = self.link.manager.now();
         for record in &records {
-            // A resent record may already have been evaluated, and must not count twice.
+            // Skip a resent record that was already evaluated, so that it doesn't count twice.
             if !self.link.advance_board_cursor(epoch, record.seq) {
                 continue;
             }
@@ -217,9 +221,9 @@ impl Intake {
         self.link.publish();
     }
 
-    /// Schedules the next fsync. A few records can wait for the `--flush` interval, but many
-    /// records are synced sooner. During a backlog, fsyncs are as frequent as possible, but take up
-    /// at most a fifth of the time.
+    /// Schedules the next fsync. It is due after the `--flush` interval, or sooner if many records
+    /// are waiting. While the agent delivers a backlog, fsyncs are as frequent as possible without
+    /// taking more than a fifth of the time.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let delay = match (inner.shown.to_fetch, self.unsynced) {
@@ -237,14 +241,15 @@ impl Intake {
         self.store.run(|store| store.finish());
     }
 
-    /// Starts an fsync, followed by acknowledgements, if one is due.
+    /// Starts an fsync if one is due. The records are acknowledged when it completes.
     pub(super) fn sync_if_due(&mut self) {
         let now = clock::mono();
         self.store.retry_disk_if_due(now);
         if self.sync_at.is_none_or(|at| now < at) {
             return;
         }
-        // Include the pending batch, or its acknowledgement would wait for the next fsync.
+        // Flush the pending batch first, so that this fsync covers it and it is acknowledged
+        // sooner.
         self.flush();
         if self.store.try_begin_sync() {
             self.sync_at = None;
@@ -265,8 +270,8 @@ impl Intake {
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);
             if let Some(current) = status.epochs.last() {
-                // An agent that was restored from a snapshot may report a last record that precedes
-                // the ones it has already sent.
+                // Use the last evaluated sequence number as a lower bound, because an agent that
+                // was restored from a snapshot may report a lower one than it has already sent.
                 let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
                 let current = EpochRange { last: current.last.max(evaluated), ..*current };
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
@@ -276,9 +281,8 @@ impl Intake {
             }
             is_first
         });
-        // Once the agent has been told where to resume sending its current run, don't mark any
-        // records of that run as lost. The agent wouldn't know about it, and would reuse their
-        // sequence numbers.
+        // Never mark records of the agent's current run as lost once the agent has been told where
+        // to resume sending. The agent wouldn't know, and would reuse their sequence numbers.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
@@ -300,12 +304,13 @@ fn damaged(damage: impl Display) -> Error {
 }
 
 impl Link {
-    /// Allows the records of `epoch` that follow `seq` to be evaluated again. `seq` is the agent's
-    /// latest record.
+    /// Allows the records of `epoch` after `seq`, the agent's latest sequence number, to be
+    /// evaluated again.
     ///
-    /// An agent that was restored from a snapshot reuses sequence numbers. Normally it then moves
-    /// to a new epoch, but that requires a comparison with the history. No comparison is possible
-    /// while the manager's disk is failing, so the new results would be ignored as duplicates.
+    /// An agent that was restored from a snapshot reuses sequence numbers. Normally, a comparison
+    /// with the stored history reveals this, and the agent starts a new epoch. That comparison is
+    /// impossible while the manager's disk is failing, so without a rewind the new results would be
+    /// ignored as duplicates.
     fn rewind(&self, epoch: Epoch, seq: u64) {
         if let Some(last) = lock(&self.inner).board_cursors.get_mut(&epoch) {
             *last = seq.min(*last);
@@ -313,8 +318,8 @@ impl Link {
         self.manager.board().rewind(&self.name, epoch, seq);
     }
 
-    /// Returns whether another manager has replaced the agent's configuration. This is always false
-    /// with `--take-over`, because two such managers would otherwise replace each other's
+    /// Returns whether another manager has replaced the agent's configuration. Always returns false
+    /// with `--take-over`, so that two managers with that option don't overwrite each other's
     /// configuration forever.
     pub(super) fn is_replaced(&self, applied: Option<&Revision>) -> bool {
         !self.manager.options.take_over
@@ -336,9 +341,9 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // Resend the configuration if it was rejected, because the cause may be gone. Also resend
-        // it if another manager has replaced it, because the agent's rejection will then name that
-        // manager.
+        // Resend a rejected configuration, because the cause of the rejection may be gone. Also
+        // resend one that another manager has replaced, so that the agent's rejection reveals which
+        // manager that is.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);

@@ -1,5 +1,5 @@
 //! The storage side of a session: writes records to the history, acknowledges them once they are
-//! durable, and sends the agent its resume points.
+//! durable, and tells the agent where to resume sending.
 //!
 //! These operations can block on the disk, so they run in order on a queue that is separate from
 //! the link's thread. After a disk error, nothing more is stored until a test write succeeds. The
@@ -148,8 +148,8 @@ impl Store {
 
     /// Appends records of `epoch` and their serialized lines to the history.
     ///
-    /// If the records show that the agent's clock was set, the agent's state is saved first, because
-    /// readers of the history need it to correct the timestamps.
+    /// If the records show that the agent's clock was set, the agent's state is saved first,
+    /// because readers of the history need that state to correct the timestamps.
     pub fn write(
         &self,
         epoch: Epoch,
@@ -210,7 +210,8 @@ impl Store {
     fn acknowledge(&self, job: Option<Arc<SyncJob>>) -> Result<()> {
         if let Some(job) = &job {
             let began = clock::mono();
-            // An fsync can take seconds, so it runs without the lock. `end_sync` checks its result.
+            // Run the fsync without the lock, because it can take seconds. `end_sync` checks the
+            // result later.
             let _ = job.run();
             lock(&self.link.inner).sync_took = clock::mono().since(began);
         }
@@ -239,11 +240,12 @@ impl Store {
         self.link.notifier.notify();
     }
 
-    /// Stores the remaining records and the last sequence number when the session ends, because the
-    /// agent may never reconnect.
+    /// Stores the remaining records and the last sequence number. This is done at the end of every
+    /// session, because the agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
         if self.retry_at().is_none() {
-            // This also collects the result of a running fsync, which may have failed.
+            // Write and sync the remaining records. This also detects the failure of an fsync that
+            // was still running.
             let stored = self.with_history(|history| history.store().and(history.save_runs()));
             if let Err(error) = stored {
                 self.handle_disk_error(&error);
@@ -253,8 +255,8 @@ impl Store {
     }
 
     /// Compares the agent's spool with the stored history, and tells the agent where to resume
-    /// sending each run in `new`. `new` holds the runs that the agent has just listed for the first
-    /// time, or has asked about.
+    /// sending each run in `new`. These are the runs that the agent has just listed for the first
+    /// time or has asked about.
     pub fn compare(
         &self,
         status: &Status,
@@ -276,8 +278,8 @@ impl Store {
             self.resume(status, new);
         }
         if is_first {
-            // Save the state, because `audit` reads it to find the records that have not been
-            // fetched yet.
+            // Save the agent's state, because the `audit` command reads it to find out which
+            // records have not been fetched yet.
             if let Err(error) = self.link.save_if_changed() {
                 self.handle_disk_error(&error);
             }

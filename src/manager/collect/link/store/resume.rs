@@ -9,15 +9,15 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of an agent's runs that are remembered although its last keepalive didn't list
-/// them.
+/// Maximum number of an agent's runs that the manager keeps tracking when they are missing from the
+/// agent's latest keepalive.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
-    /// Marks as lost any records that the agent once reported holding, no longer has, and never
-    /// delivered.
+    /// Marks records as lost if the agent once reported holding them, but has since dropped them
+    /// without delivering them.
     ///
-    /// The run `continuing` is exempt, because the agent may still use those sequence numbers.
+    /// The run `continuing` is exempt, because the agent may still use its sequence numbers.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -30,8 +30,8 @@ impl Store {
         let has_lost = self.with_history(|history| {
             let mut has_lost = false;
             for fork in status.forks.iter().filter(|fork| fork.after < history.cursor(fork.of)) {
-                // The agent was restored from a snapshot. It has moved the records that it wrote
-                // after the restore to a new epoch.
+                // Truncate the old epoch's record range at the snapshot from which the agent was
+                // restored, because the agent has moved all later records to a new epoch.
                 for before in announced.iter_mut().filter(|before| before.epoch == fork.of) {
                     before.last = before.last.min(fork.after);
                 }
@@ -69,7 +69,8 @@ impl Store {
     /// Sends the agent the last stored sequence number of each run in `new`.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
         let announced = self.link.state().announced_epochs;
-        // Leave `distrusts_disk` set unless the resume positions are read successfully.
+        // Mark the disk as untrusted now, and clear the flag only after the resume positions have
+        // been read successfully.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
         let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
@@ -86,7 +87,8 @@ impl Store {
             }
             Err(error) => {
                 self.handle_disk_error(&error);
-                // No record is known to be durable, so resume every run from its start.
+                // After a disk error, no record is known to be durable, so have the agent resend
+                // every run from its start.
                 new.iter().map(|range| (range.epoch, 0).into()).collect()
             }
         };
@@ -94,10 +96,11 @@ impl Store {
     }
 }
 
-/// Returns the point at which the agent should resume the run `range`.
+/// Returns the position from which the agent should resume sending the records in `range`.
 ///
-/// The cursor also lets the agent detect that it was restored from a snapshot. It names either a
-/// record that the agent announced earlier but no longer has, or a shared record and its checksum.
+/// The cursor also lets the agent detect that it was restored from a snapshot. For this, it
+/// identifies either a record that the agent once reported but no longer has, or a record that both
+/// sides have, along with its checksum.
 fn resume_cursor(
     history: &mut History,
     range: &EpochRange,

@@ -8,7 +8,8 @@ use crate::manager::history::sites::newest_outages;
 use crate::model::Wall;
 
 impl Report {
-    /// Formats the lists. Empty lists are omitted, except for the list of outages.
+    /// Formats the lists of details at the end of the report. Empty lists are omitted, except for
+    /// the list of outages.
     pub(super) fn lists_html(&self) -> String {
         [
             self.outages_html(),

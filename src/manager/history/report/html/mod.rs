@@ -72,7 +72,7 @@ impl Report {
         }
     }
 
-    /// Formats the key figures of all targets together, and the notes that qualify them.
+    /// Formats the headline statistics for all targets combined, followed by any caveats.
     fn summary_html(&self) -> String {
         let total = sum_of(&self.targets);
         let with_outages = self.targets.iter().filter(|target| target.all.time.down_ms > 0);
@@ -207,8 +207,8 @@ fn figure(label: &str, value: &str, note: &str) -> String {
     format!("<div><dt>{label}</dt><dd><strong>{value}</strong>{note}</dd></div>")
 }
 
-/// Formats a share with two decimals. It is truncated rather than rounded, so that only a full
-/// share shows as 100%.
+/// Formats a ratio as a percentage with two decimals. It is truncated rather than rounded, so that
+/// 99.999% doesn't show as 100%.
 fn percent_html(share: Ratio) -> String {
     match share.hundredths() {
         None => DASH.to_string(),

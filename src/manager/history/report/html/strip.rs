@@ -18,8 +18,7 @@ const POSITIONS_MIN: usize = 14;
 const LABELS_MAX: usize = 5;
 /// The distance from the start of one bar to the start of the next, in SVG user units.
 const PITCH: usize = 4;
-/// A day's uptime bar shows unobserved time only if there is at least this much. The threshold
-/// hides ordinary restarts.
+/// Minimum unobserved time that a day's uptime bar shows. The threshold hides ordinary restarts.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
 /// The appearance of one day's uptime bar.
@@ -27,7 +26,7 @@ const UNOBSERVED_MIN_MS: u64 = 30_000;
 enum Bar {
     Up,
     Outage,
-    /// Down for at least a tenth of the time.
+    /// The target was down for at least a tenth of the time.
     Down,
     Maintenance,
     PartlyUnobserved,
@@ -91,8 +90,8 @@ pub(super) struct Calendar {
 }
 
 impl Calendar {
-    /// Creates a calendar for the report's month. For other reports, the calendar covers the
-    /// report's period, starting no earlier than when the first target was added.
+    /// Creates a calendar of the days to draw. A monthly report gets the whole month. Any other
+    /// report gets its own period, without the days before the first target was added.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
         let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();
@@ -125,7 +124,7 @@ impl Calendar {
         let mut labels = String::new();
         for (index, (date, _)) in self.days.iter().enumerate().step_by(step) {
             let x = index as f64 * 100.0 / self.positions() as f64;
-            // A label any further right would be clipped.
+            // Skip labels near the right edge, because they would be clipped.
             if x < 86.0 {
                 labels += &format!("<text x=\"{x:.1}%\" y=\"11\">{}</text>", date.day_and_month());
             }
