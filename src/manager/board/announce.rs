@@ -1,12 +1,13 @@
 //! Decides when a change in the condition of a target, certificate or agent becomes an event.
 //!
-//! The board remembers the condition it last announced for each subject and emits an event whenever
-//! the current condition differs. A certificate is a separate subject, and never affects whether
-//! its target is up. Two rules prevent false or excessive alarms.
+//! Each of these subjects has a last announced condition, and an event is emitted whenever the
+//! current condition differs from it. A certificate is a separate subject, and never affects
+//! whether its target is up. Two rules prevent false or excessive alarms.
 //!
-//! First, a new outage is held back briefly while the evidence is incomplete. Probes are not
-//! synchronized, so a target may be seen to fail before its parent or the agent's uplink is, and
-//! after a start, an agent that can reach the target may not have reported yet.
+//! First, the announcement of a new outage is delayed briefly while the evidence is incomplete.
+//! Probes are not synchronized, so a target's failure may be detected before that of its dependency
+//! or of the agent's uplink. And just after startup, an agent that can reach the target may not
+//! have reported yet.
 //!
 //! Second, the outages of a flapping target are not announced individually. Its next outage is
 //! announced, and it then counts as down until it is stable again.
@@ -24,19 +25,19 @@ use crate::model::alert::{Change, Subject};
 use crate::model::maintenance::Span;
 use crate::model::{Certificate, Wall};
 
-/// Maximum delay before an outage is announced, if a failure of the agent's uplink or of a parent
-/// target might explain it.
+/// Maximum time to delay announcing a target's outage while its cause may be a failure of the
+/// agent's uplink or of a target that it depends on.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
 /// Maximum time to wait for an agent's first report on a target.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
 
-/// The subject of an announcement, identified by index instead of by name as in [`Subject`].
+/// A [`Subject`] that identifies its target or agent by index instead of by name.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum SubjectIndex {
     Target(TargetNo),
     Certificate(TargetNo),
     Agent(AgentNo),
-    /// Whether the target is down for only some of its agents.
+    /// A partial outage, in which the target is down for only some of its agents.
     PartialOutage(TargetNo),
 }
 
@@ -55,8 +56,8 @@ impl SubjectIndex {
 /// A finished outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FinishedOutage {
-    /// The outage's sequence number. The outages of all targets are numbered from 1 in order of
-    /// discovery. The number is 0 if the outage triggers no notification.
+    /// The outage's sequence number, or 0 if it triggers no notification. Outages are numbered from
+    /// 1 across all targets, in order of discovery.
     pub no: u64,
     pub from: Wall,
     pub until: Wall,
@@ -71,32 +72,31 @@ pub(super) struct AnnouncedTarget {
     pub announced: Option<TimedCondition>,
     /// The last announced condition of the target's TLS certificate.
     pub certificate: Option<TimedCondition>,
-    /// The last announcement on whether the target is down for only some of its agents.
+    /// The last announced partial outage condition: whether the target is down for only some of its
+    /// agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
-    /// When the target must next be evaluated, either because its certificate crosses an expiry
-    /// threshold or because its agents have disagreed for long enough to count as a partial outage.
+    /// When the target must next be evaluated. This is when its certificate crosses an expiry
+    /// threshold, or when its agents have disagreed for long enough to declare a partial outage.
     pub timer_at: Option<Wall>,
     pub muted: Option<Cause>,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
     pub held_since: Option<Wall>,
     /// The most recent finished outages, in order of discovery.
     pub finished_outages: Vec<FinishedOutage>,
-    /// Whether the target has not been evaluated since the fleet was loaded.
+    /// Whether the target still awaits its first evaluation since the fleet was loaded.
     ///
-    /// Removing an agent drops its results, and those of the remaining agents may then appear to
-    /// show past outages. Finished outages found in the first evaluation therefore trigger no
-    /// notification.
+    /// Finished outages found in that evaluation trigger no notification. They may be artifacts of
+    /// removing an agent, whose successful results then no longer count.
     pub is_new: bool,
-    /// When the target became stale or unknown, or `None` if it is currently neither.
+    /// When the target's state became stale or unknown, or `None` if the state is known.
     pub lost_at: Option<Wall>,
-    /// When the target last stopped being stale or unknown. Zero means never.
+    /// When the target's state last changed from stale or unknown to known. Zero means never.
     pub visible_at: Wall,
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
-    /// The periods that lie within outages but that reports don't count as downtime, in
-    /// chronological order.
+    /// The periods within the target's outages that don't count as downtime, oldest first.
     pub gaps: Vec<Span>,
 }
 
@@ -133,10 +133,11 @@ impl Board {
 
     /// Returns the current condition of a target.
     ///
-    /// Returns `None` if its state is unknown, or if it is flapping and still counts as down.
+    /// Returns `None` if the target's state is unknown, or if it is flapping and its announced
+    /// outage is therefore still treated as ongoing.
     pub(super) fn target_condition(&self, target: TargetNo, now: Wall) -> Option<TimedCondition> {
         let timeline = self.verdicts.target(target);
-        // A stale, unknown or unreachable target has no condition.
+        // Return `None` if the target is stale, unknown or unreachable.
         timeline.state().is_responding()?;
         let (state, since) = timeline.latest()?;
         let down_since = self.targets[target].announced_down();
@@ -155,9 +156,9 @@ impl Board {
     ///
     /// Only new outages are delayed, in two cases:
     ///
-    /// - An agent has yet to send its first report on the target, on a parent, or on an anchor (a
-    ///   target that tests the agent's uplink).
-    /// - It is uncertain that the target itself is at fault. This delay is limited to
+    /// - An agent has yet to send its first report on the target, on one of its dependencies, or on
+    ///   a target that tests the agent's uplink.
+    /// - It is uncertain whether the target itself is at fault. This delay is limited to
     ///   [`DOUBT_MAX`].
     pub(super) fn is_held(&self, target: TargetNo, fact: TimedCondition, now: Wall) -> bool {
         if fact.condition != Condition::Down || self.targets[target].announced_down().is_some() {
@@ -168,8 +169,8 @@ impl Board {
             || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
     }
 
-    /// Returns whether an agent has yet to send its first report on the target, on a parent target,
-    /// or on a target that tests the agent's uplink.
+    /// Returns whether an agent has yet to send its first report on the target, on one of its
+    /// dependencies, or on a target that tests the agent's uplink.
     fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
         let rows = self.plan.rows_of(target);
         let parents = self.plan.parents(target).flat_map(|parent| self.plan.rows_of(parent));
@@ -214,9 +215,8 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the targets that test the uplink of the agent in `row`. If they are down, they
-    /// explain that agent's other failures. The list is empty if the target in `row` is a
-    /// heartbeat.
+    /// Returns the targets that test the uplink of the agent in `row`. Returns none if the target
+    /// in `row` is a heartbeat check, because an uplink outage doesn't suppress its failures.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -224,12 +224,13 @@ impl Board {
         &self.plan.anchors[self.plan.agents[row]]
     }
 
-    /// Returns whether at least one of the agent-target pairs in `rows` is being probed, and none
-    /// of them has had a successful probe after the time `since`.
+    /// Returns whether the agent-target pairs in `rows` may all be down: at least one is being
+    /// probed, and none has had a successful probe since the time `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.verdicts.row(row).state() {
             State::Stale => false,
-            // The agent may not have seen enough failures yet to count the target as down.
+            // Include a pair whose latest probe failed, even if there are too few failures yet to
+            // declare the target down.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
         });
@@ -238,9 +239,9 @@ impl Board {
 
     /// Updates the state of an agent's uplink.
     ///
-    /// The uplink is down if all of the agent's anchors (targets that should always respond) are
-    /// down. Without anchors, the agent's own report decides. Once down, the uplink stays down
-    /// until it is known to be up.
+    /// The uplink is down if all of the targets that test it are down. If there are no such
+    /// targets, the agent's own report is used. Once down, the uplink stays down until it is known
+    /// to be up.
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
@@ -249,8 +250,8 @@ impl Board {
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {
-            // Use the timelines as measured. Those from `FleetTimelines::row` can't be used,
-            // because they depend on the uplink's state.
+            // Use the raw timelines, because those from `FleetTimelines::row` themselves depend on
+            // the uplink's state.
             let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
             let is_up = states.any(|state| state.is_responding() == Some(true));
             (is_up, self.verdicts.uplink_down(agent))
@@ -276,7 +277,8 @@ impl Board {
         if let Some(since) = latest_warning(certificate, warning_days, now) {
             return Some(Condition::Certificate.since(since));
         }
-        // A warning period of zero days turns certificate warnings off.
+        // Report no problem if the certificate is valid, or if warnings are disabled by a warning
+        // period of zero days.
         if certificate.flaw.is_none() || warning_days == Some(0) {
             return Some(Condition::Fine.since(now));
         }
@@ -287,7 +289,7 @@ impl Board {
         Some(Condition::Certificate.since(since))
     }
 
-    /// Converts a subject from its index form to its named form.
+    /// Converts a `SubjectIndex` into a `Subject`, which identifies the target or agent by name.
     pub(super) fn subject(&self, what: SubjectIndex) -> Subject {
         match what {
             SubjectIndex::Target(target) => {
@@ -303,8 +305,7 @@ impl Board {
         }
     }
 
-    /// Returns the agent-target pairs of `target` in which the agent's own results are consistent
-    /// with `condition`.
+    /// Returns the agent-target pairs of `target` whose state matches `condition`.
     pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {

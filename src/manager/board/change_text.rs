@@ -21,7 +21,7 @@ use crate::model::{Rules, Wall};
 
 /// Maximum number of agents or targets listed by name in one description.
 pub const MAX_LISTED_NAMES: usize = 4;
-/// Maximum number of targets that are named in a message about targets that can't be checked.
+/// Maximum number of names listed in a message about targets that can't be checked.
 const LOST_MAX: usize = 20;
 
 impl Board {
@@ -180,8 +180,8 @@ fn describe_past_outage(change: &Change, zone: &Zone) -> String {
     format!("{} was down from {period} ({duration})", change.subject.name())
 }
 
-/// Lists the criteria by which a target is slow, such as `over 300ms` or `packets lost in 12% of
-/// connections`.
+/// Describes the thresholds that a slow target exceeds, such as `over 300ms` or
+/// `packets lost in 12% of connections`.
 pub fn describe_slow_criteria(
     rules: &Rules,
     loss: Ratio,
@@ -199,8 +199,8 @@ pub fn describe_slow_criteria(
     criteria
 }
 
-/// Returns a suffix that states how long the previous problem lasted, such as ` after 30s`, ` after
-/// 30s slow` or, following a cause, `, after 30s down`.
+/// Returns a message suffix that states how long the previous problem lasted, such as ` after 30s`,
+/// ` after 30s slow` or `, after 30s down`.
 fn duration_suffix(change: &Change) -> String {
     let Change { was, is, .. } = change;
     let lasted = format_latency(micros(change.counted()));

@@ -1,8 +1,9 @@
-//! Incremental evaluation of the board.
+//! Incremental evaluation of targets and agents.
 //!
-//! The [`DirtySet`] holds the dirty rows, along with timers for everything that can change through
-//! the passage of time alone, such as a row going stale or a certificate nearing expiry. A round
-//! evaluates only those, so its cost depends on the number of changes, not of targets.
+//! The [`DirtySet`] holds the agent-target pairs that have new input, along with timers for
+//! everything that changes with time alone, such as a result going stale or a certificate nearing
+//! expiry. An evaluation round processes only those, so its cost depends on the number of changes
+//! rather than the number of targets.
 //!
 //! A round first recomputes the affected timelines, then updates the agents' conditions and the
 //! mute state, and finally announces the changes of each affected target.
@@ -22,8 +23,7 @@ use crate::manager::silences::{Cause, Muted};
 use crate::model::Wall;
 use crate::model::maintenance::Pattern;
 
-/// The work that is pending for future evaluation rounds, and indexes of the targets that have
-/// problems.
+/// The pending work for future evaluation rounds, and the sets of targets that have problems.
 #[derive(Debug, Default)]
 pub(super) struct DirtySet {
     /// The agent-target pairs whose state may have changed, without duplicates.
@@ -34,7 +34,8 @@ pub(super) struct DirtySet {
     /// For each agent-target pair, a timer for the earliest time at which its last result can
     /// become stale.
     stale: BTreeSet<(Wall, RowNo)>,
-    /// Timers for each target's next certificate expiry threshold or partial outage deadline.
+    /// For each target, a timer that fires when its next certificate expiry warning or partial
+    /// outage announcement is due.
     steps: BTreeSet<(Wall, TargetNo)>,
     /// The silences and maintenance windows that were active in the last round, or `None` if they
     /// must be applied again.
@@ -106,8 +107,8 @@ impl Board {
             }
         }
 
-        // Most of these timers are outdated, because results have arrived since they were set.
-        // Postpone them.
+        // Postpone the staleness timers whose targets have received newer results in the meantime,
+        // so that the first timer in the queue is accurate.
         while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
             row.stale_timer_at = Wall(0);
@@ -134,13 +135,14 @@ impl Board {
         }
     }
 
-    /// Announces the changes of a target and schedules its next evaluation.
+    /// Emits an event for each change in a target's condition, and schedules its next evaluation.
     fn evaluate_target(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         self.update_visibility(target, now);
         self.update_gaps(target, now, muted);
         self.correct_last_recovery(target);
         let waits_for_backlog = self.record_finished_outages(target, now, muted);
-        // Another outage may have begun since the announced one ended.
+        // If the announced outage has ended and a new one has already begun, announce the recovery
+        // first.
         self.announce_previous_recovery(target, now);
 
         let condition = self.target_condition(target, now);
@@ -169,7 +171,7 @@ impl Board {
         self.set_timer(target, expiry_step.into_iter().chain(partly_at).min());
     }
 
-    /// Updates whether a target is listed in [`DirtySet::failing`].
+    /// Adds a target to [`DirtySet::failing`] or removes it, according to its announced conditions.
     fn update_failing(&mut self, target: TargetNo) {
         let known = &self.targets[target];
         let facts = [known.announced, known.certificate, known.partial_outage];
@@ -180,7 +182,7 @@ impl Board {
         }
     }
 
-    /// Replaces a target's timer, or cancels it if `next` is `None`.
+    /// Sets the time of a target's next scheduled evaluation, or cancels it if `next` is `None`.
     fn set_timer(&mut self, target: TargetNo, next: Option<Wall>) {
         if let Some(previous) = std::mem::replace(&mut self.targets[target].timer_at, next) {
             self.dirty.steps.remove(&(previous, target));

@@ -1,8 +1,8 @@
 //! Keeps outage durations in notifications consistent with those in reports.
 //!
-//! Reports count neither unmeasured time nor maintenance windows with `exclude` as downtime. The
-//! board's timelines cover only the recent past, so the board tracks these gaps separately and
-//! saves them across restarts.
+//! Reports don't count two kinds of periods as downtime: those without measurements, and
+//! maintenance windows that have `exclude` set. The in-memory timelines cover only the recent past,
+//! so these periods are tracked separately and saved across restarts.
 
 use super::{Board, Condition, State};
 use crate::manager::evaluate::layout::TargetNo;
@@ -13,13 +13,12 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall};
 
-/// Maximum number of periods per target that are remembered so that they can be subtracted from its
-/// downtime. The oldest are dropped first.
+/// Maximum number of periods per target that can be excluded from its downtime. The oldest are
+/// dropped first.
 const GAPS_MAX: usize = 256;
 
 impl Board {
-    /// Uses a target's timeline to update the list of periods that lie within its outages but don't
-    /// count as downtime.
+    /// Updates the list of periods within a target's outages that don't count as downtime.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         let timeline = self.verdicts.target(target);
         let known = &self.targets[target].gaps;
@@ -30,8 +29,8 @@ impl Board {
             timeline.changes.iter().find(|(_, state)| state.is_responding().is_some());
         let Some((first_result, _)) = first_result else { return };
 
-        // The timeline is complete from `horizon` on. Recompute the gaps after that point, because
-        // late results may have filled some of them.
+        // The timeline is complete from `horizon` on. Recompute the unmeasured periods after that
+        // point, because late results may have filled some of them.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in known.iter().filter(|gap| gap.from < horizon) {
@@ -59,8 +58,8 @@ impl Board {
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// If `change` ends a down or slow period, removes unmeasured time and excluded maintenance
-    /// from that period's duration.
+    /// If `change` ends a down or slow period, subtracts unmeasured time and excluded maintenance
+    /// windows from that period's duration.
     pub(super) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return change };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
@@ -77,8 +76,7 @@ fn is_problem(state: State) -> bool {
     matches!(state, State::Down | State::Slow)
 }
 
-/// Returns the periods in which the state was not known, if they interrupt or follow a down or slow
-/// period.
+/// Returns the periods without a known state that began while the target was down or slow.
 fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();
     let mut has_problem = false;

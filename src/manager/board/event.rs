@@ -1,7 +1,8 @@
 //! The event log, the record of finished outages, and their persistence.
 //!
 //! An event is one line of text that appears in the live view, on the status page and in the log.
-//! Events are saved together with the conditions they announced, so that a restart repeats none.
+//! Events are saved together with the conditions they announced, so that they are not repeated
+//! after a restart.
 //!
 //! Each finished outage is also recorded once, with a sequence number, so that an alert receiver
 //! can be notified of the outages it missed. An outage that is discovered only after it ended is
@@ -47,12 +48,14 @@ pub struct Event {
     pub change: Option<Change>,
 }
 
-/// The announcement state that survives a restart, stored in `events.json`.
+/// The recent events and announced conditions, which are stored in `events.json` so that they
+/// survive a restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SavedAnnouncements {
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
-    /// The announced conditions that indicate a problem. Earlier versions also saved healthy ones.
+    /// The last announced condition of each target that has a problem. Files from earlier versions
+    /// also list healthy targets.
     pub targets: Vec<TargetState>,
     /// The most recent finished outages of each target.
     pub outages: Vec<(Name, FinishedOutage)>,
@@ -60,11 +63,11 @@ pub struct SavedAnnouncements {
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The edit time of the fleet file from which the saved target names were taken. Renames after
-    /// this time still have to be applied.
+    /// The time of the last fleet file edit that the saved target names reflect. Later renames must
+    /// be applied when the state is restored.
     pub named_at: Option<Wall>,
-    /// The periods that lie within a target's outage but that reports don't count as downtime, each
-    /// with its start and end.
+    /// The periods within each target's outages that don't count as downtime, as `(start, end)`
+    /// pairs.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
 }
 
@@ -81,15 +84,16 @@ object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down,
 object_fields!(TargetState: target, condition, since);
 
 impl Board {
-    /// Restores the state that was saved before a restart. No fleet is set yet.
+    /// Creates a `Board` from the state that was saved before a restart. It has no fleet yet.
     pub fn from_saved(mut before: SavedAnnouncements) -> Board {
         let events = std::mem::take(&mut before.events).into();
         Board { events, ended: before.ended, saved_state: Some(before), ..Board::default() }
     }
 
-    /// Returns the announcement state to save for [`Board::from_saved`].
+    /// Returns the recent events and announced conditions, to be saved for [`Board::from_saved`].
     pub fn saved_announcements(&self) -> SavedAnnouncements {
-        // Until a fleet is set, the state from before the restart still applies.
+        // Start from the state that was loaded at startup, so that it isn't lost if no fleet has
+        // been set yet.
         let mut saved = self.saved_state.clone().unwrap_or_default();
         saved.events = self.events_after(0);
         saved.ended = self.ended;
@@ -217,12 +221,12 @@ impl Board {
         self.events.push_back(Arc::new(Event { no, at, text, change }));
     }
 
-    /// Moves the end of a target's latest finished outage back if the timeline now shows an earlier
-    /// recovery.
+    /// Moves the end of a target's latest finished outage to an earlier time if new results show
+    /// that the target recovered sooner.
     ///
-    /// Agents can confirm a recovery in a different order than they first saw it, for example when
-    /// their probes were backing off. With this correction, a message that is still waiting for
-    /// `group_wait` gives the same duration as the report.
+    /// The first agent to confirm a recovery is not always the first one that saw it, for example
+    /// when probes were backing off. The correction ensures that a notification still delayed by
+    /// `group_wait` states the same duration as the report.
     pub(super) fn correct_last_recovery(&mut self, target: TargetNo) {
         let known = &mut self.targets[target];
         let Some(recorded) = known.finished_outages.last_mut() else { return };
@@ -264,13 +268,15 @@ impl Board {
         !pending.is_empty()
     }
 
-    /// Returns whether a finished outage can be recorded now. It can if any of these holds:
+    /// Returns whether a finished outage can be recorded now, which is the case if any of the
+    /// following is true:
     ///
-    /// - No records that are still to arrive can change it.
+    /// - No future records can change it.
     /// - It was already announced.
     /// - It triggers no notification.
     fn is_certain(&self, target: TargetNo, outage: &Span, now: Wall) -> bool {
-        // An outage at the very start of the timeline may have begun at any earlier time.
+        // Treat an outage at the very start of the timeline as incomplete, because it may have
+        // begun earlier.
         let has_beginning = self.verdicts.target(target).changes[0].0 < outage.from;
         let down_since = self.targets[target].announced_down();
         (has_beginning && !self.has_backlog(target, now))
@@ -278,8 +284,8 @@ impl Board {
             || self.is_suppressed(target, outage)
     }
 
-    /// Returns whether an outage triggers no notification, because the target was flapping or
-    /// [`AnnouncedTarget::is_new`] is set.
+    /// Returns whether an outage should trigger no notification, because the target was flapping or
+    /// because [`AnnouncedTarget::is_new`] is set.
     fn is_suppressed(&self, target: TargetNo, outage: &Span) -> bool {
         self.targets[target].is_new || self.verdicts.target(target).flapped_before(outage.from)
     }
@@ -287,8 +293,8 @@ impl Board {
     /// Records a finished outage, and emits an event for it if it was never announced.
     fn record_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
         let Span { from, until } = outage;
-        // The notification is due when the outage ends, so what matters is whether the target was
-        // muted at that moment.
+        // Check whether the target was muted at the end of the outage, because that is when the
+        // notification would have been sent.
         let last_moment = until.before(Duration::from_millis(1));
         let is_muted = muted.cause(self.name_and_group(target), last_moment).is_some();
 
@@ -326,8 +332,9 @@ impl Board {
         }
     }
 
-    /// Returns whether one of the target's agents is delivering a backlog, or has connected so
-    /// recently that other agents may still deliver theirs.
+    /// Returns whether older results for the target may still arrive. This is the case while one of
+    /// its agents is delivering a backlog, and shortly after one has connected, as others may
+    /// follow.
     fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
         let mut agents = self.plan.rows_of(target).map(|row| &self.agents[self.plan.agents[row]]);
         agents.any(|agent| match &agent.link {
@@ -338,7 +345,7 @@ impl Board {
         })
     }
 
-    /// Returns the change that describes a finished outage.
+    /// Converts a finished outage into a `Change` that can be announced.
     pub(super) fn outage_change(&self, target: TargetNo, ended: &FinishedOutage) -> Change {
         Change::outage(self.target_config(target).name.clone(), ended.from, ended.until)
     }
@@ -350,7 +357,8 @@ impl AnnouncedTarget {
         self.announced.filter(|fact| fact.condition == Condition::Down).map(|fact| fact.since)
     }
 
-    /// Returns whether an outage overlaps a recorded one, or is older than all retained ones.
+    /// Returns whether an outage counts as already recorded: it overlaps a recorded outage, or the
+    /// list is full and the outage is older than every entry.
     fn has_recorded(&self, outage: &Span) -> bool {
         let is_full = self.finished_outages.len() == ENDED_MAX;
         (is_full && outage.until <= self.finished_outages[0].until)

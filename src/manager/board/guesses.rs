@@ -1,9 +1,10 @@
-//! Overrules agents that wrongly guess that their line is down.
+//! Corrects agents that wrongly conclude that their internet connection is down.
 //!
-//! An agent without reference points assumes that its line is down when several addresses stop
-//! responding together. If an agent at another location sees the same targets fail while both
-//! agents stay connected, the targets are at fault instead. The manager notifies the agent, rather
-//! than correcting its results afterwards, so that each record keeps its own verdict.
+//! An agent that has no gateway or ISP router to ping assumes that its connection is down when
+//! several addresses stop responding together. If an agent at another location sees the same
+//! targets fail while both agents stay connected to the manager, the targets are at fault instead.
+//! The manager notifies the agent rather than correcting its results afterwards, so that a stored
+//! result never has to be reinterpreted.
 
 use std::time::Duration;
 
@@ -16,17 +17,17 @@ use crate::model::{Name, PathEvidence, Wall};
 /// If at least this many targets fail for two agents at once, the targets are blamed rather than
 /// either agent's internet connection.
 const SHARED_MIN: usize = 2;
-/// How often to recheck an agent's guess that its internet connection is down, until the guess is
-/// overruled.
+/// How often to check whether results from other agents disprove an agent's suspicion that its
+/// internet connection is down.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// How often to tell an agent again that its internet connection works, because it trusts that
-/// message only for a limited time.
+/// How often to repeat the message that tells an agent that its internet connection works. The
+/// agent trusts that message only for a limited time.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
-/// How long to wait for results from agents at other locations before announcing an agent's guess
-/// that its internet connection is down.
+/// How long to delay announcing a suspected outage of an agent's internet connection, so that
+/// agents at other locations can disprove it.
 const WITNESS_WITHIN: Duration = Duration::from_secs(10);
 
-/// An agent's unconfirmed guess that its internet connection (its line) is down.
+/// An agent's unconfirmed suspicion that its internet connection is down.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess {
     /// When the agent's internet connection appeared to go down.
@@ -38,8 +39,8 @@ pub(super) struct Guess {
 }
 
 impl LiveAgent {
-    /// Returns when the agent believes that its internet connection went down, or `None` if it has
-    /// made no such guess.
+    /// Returns the start of an internet outage that the agent suspects but has not measured, or
+    /// `None` if there is no such outage.
     fn guessed_since(&self, now: Wall) -> Option<Wall> {
         let fault = self.connected_link()?.path?.line?;
         (fault.evidence == PathEvidence::Guess).then(|| self.clock(now)(fault.since))
@@ -63,8 +64,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the agents that wrongly guess that their internet connection is down and must now be
-    /// told so. Call this in every evaluation round.
+    /// Returns the agents that must be notified now that they are wrong to suspect an outage of
+    /// their internet connection. Call this in every evaluation round.
     pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         let mut overruled = Vec::new();
         for index in AgentNo::all(&self.agents) {
@@ -86,8 +87,8 @@ impl Board {
         overruled
     }
 
-    /// Returns an agent's guess that its internet connection is down. If the manager has overruled
-    /// the guess, returns the one that the agent would otherwise make.
+    /// Returns the internet outage that an agent suspects, if any. A suspicion that the manager has
+    /// overruled is still returned as long as the agent has no router to ping.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {
@@ -98,8 +99,8 @@ impl Board {
         Some(Guess { since, ..agent.guess.unwrap_or(new) })
     }
 
-    /// Returns whether to delay announcing that an agent has lost its network, because this is only
-    /// the agent's guess, and another agent's results may soon disprove it.
+    /// Returns whether to delay announcing that an agent has lost its network, because the agent
+    /// only suspects the outage and another agent's results may soon disprove it.
     pub(super) fn awaits_witness(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         if agent.guessed_since(now).is_none() || agent.has_condition(Condition::UplinkDown) {
@@ -119,8 +120,8 @@ impl Board {
         })
     }
 
-    /// Returns whether an agent at another location confirms this agent's failures: of the failed
-    /// targets that both agents probe, most must be failing for the other agent too.
+    /// Returns whether an agent at another location confirms this agent's failures. Of the targets
+    /// that fail for this agent and that both agents probe, most must fail for the other agent too.
     ///
     /// Only results that arrived after `since` count, because they prove that the other agent
     /// stayed connected.

@@ -1,4 +1,4 @@
-//! The state of the connection to an agent, and the agent condition derived from it.
+//! Tracks the connection to an agent, and derives the agent's condition from it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -30,11 +30,11 @@ pub struct LinkState {
     pub(crate) origin: Option<Origin>,
     /// The agent's clock minus the manager's, as measured in this session.
     pub clock_offset_ms: Option<i64>,
-    /// The number of records that the manager has yet to fetch from the agent.
+    /// The number of stored records that the manager has yet to fetch from the agent.
     pub to_fetch: u64,
     /// The epoch and sequence number of the newest record that the agent had when it connected.
     pub(crate) backlog_end: Option<(Epoch, u64)>,
-    /// The number of records in the agent's spool, whether fetched or not.
+    /// The number of records in the agent's on-disk spool, including those already fetched.
     pub held: u64,
     /// The revision of the agent's active configuration, or empty if it has none.
     pub revision: String,
@@ -47,22 +47,24 @@ pub struct LinkState {
     pub limitations: Option<Arc<Limitations>>,
     /// The error that the agent reports for its spool, or empty if there is none.
     pub spool_error: String,
-    /// When the agent lost its network, as in [`crate::net::link::protocol::Status`].
+    /// When the agent lost its network, as reported in its [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.
     pub path: Option<PathState>,
-    /// A description of why, and since when, the manager can't store the agent's results. `None` if
-    /// it can.
+    /// A message that explains why the manager can't store the agent's results and when the problem
+    /// began, or `None` if storage works.
     pub unstored: Option<String>,
-    /// The number of targets whose host names can't be resolved, including those in `stale`.
+    /// The number of targets whose host names can't be resolved, including those that are still
+    /// probed at a cached address.
     pub unresolved: u64,
-    /// Unresolved targets that the agent still probes at cached addresses. The list may be
-    /// truncated.
+    /// The targets whose host names can't be resolved, but that the agent still probes at cached
+    /// addresses. The list may be truncated.
     pub stale: Vec<Name>,
     /// The agent's version, if it differs from the manager's.
     pub version: Option<String>,
-    /// The address at which jobs can reach the agent's `--http` listener, if it has one.
+    /// The address of the agent's `--http` listener, to which jobs send their check-ins, if it has
+    /// one.
     pub http: Option<SocketAddr>,
 }
 
@@ -72,13 +74,13 @@ impl LinkState {
         self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_SKEW_MS.unsigned_abs())
     }
 
-    /// Returns the time of the last contact with a disconnected agent. A dead connection is only
-    /// detected some time after that.
+    /// Returns the time of the last contact with a disconnected agent. This can be earlier than the
+    /// time at which the dead connection was detected.
     pub(super) fn last_contact(&self) -> Wall {
         self.last_seen.map_or(self.since, |seen| seen.min(self.since))
     }
 
-    /// Describes each problem that keeps the agent from working properly, most severe first.
+    /// Describes each problem that prevents the agent from working properly, most severe first.
     pub fn problems(&self) -> impl Iterator<Item = String> {
         let mut troubles = Vec::new();
         if !self.spool_error.is_empty() {

@@ -1,9 +1,9 @@
-//! One row of the board: the state and recent statistics of a target as seen by one agent.
+//! The state and recent statistics of one target as seen by one agent (a *row*).
 //!
 //! A row builds its timeline from the agent's records, in order. An agent that reconnects with a
-//! backlog first sends its latest result for each target, so that the display is current at once.
-//! Those results go into a provisional copy of the timeline, which is used until the records have
-//! caught up.
+//! backlog first sends its latest result for each target, so that the display is up to date
+//! immediately. Those results go into a provisional copy of the timeline, which is used until the
+//! backlog has been delivered.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
@@ -20,19 +20,18 @@ use crate::model::maintenance::Span;
 use crate::model::stats::CompactLatency;
 use crate::model::{Certificate, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis};
 
-/// Maximum number of state changes kept per agent and target, enough for the outages in an
-/// overnight backlog.
+/// Maximum number of state changes kept per agent and target. This is enough for the outages of an
+/// agent that was disconnected overnight.
 const CHANGES_MAX: usize = 60;
 
-/// The state of a target as one agent sees it. It is saved with the agent's state so that it
-/// survives a restart.
+/// The state of a target as one agent sees it, in the form that is saved across manager restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RowState {
     pub target: Name,
     pub verdict: State,
     pub since: Wall,
-    /// The actual probe interval if it differs from the fleet file's, as it can when another
-    /// manager configures the agent.
+    /// The actual probe interval, if it differs from the one in the fleet file. This can happen
+    /// when another manager configures the agent.
     pub interval_ms: Option<u64>,
 }
 
@@ -73,7 +72,8 @@ pub(super) struct LiveRow {
     pub last: Option<RowResult>,
     /// The certificate that the target last presented, if it uses TLS.
     pub certificate: Option<Certificate>,
-    /// The scope of the address that the target's host name last resolved to.
+    /// The scope (such as private or public) of the address that the target's host name last
+    /// resolved to.
     resolved_scope: Option<AddressScope>,
     /// A warning that the agent attached to its successful results. The text is untrusted.
     pub note: Option<Box<str>>,
@@ -83,12 +83,12 @@ pub(super) struct LiveRow {
     pub last_success_at: Option<Wall>,
     /// When the manager began tracking this pair of agent and target.
     pub created_at: Wall,
-    /// Whether the agent has reported on the target since `created_at`.
+    /// Whether the agent has reported on the target since the manager began tracking this pair.
     pub reported: bool,
     pub is_stale: bool,
-    /// When probing began with the current settings, as far as the running manager knows.
+    /// When probing began with the current settings, or when the manager started if that is later.
     pub started_at: Wall,
-    /// The start of the latest probe that showed whether the target is up or down.
+    /// The start time of the latest probe that showed whether the target is up or down.
     pub usable_at: Wall,
     /// Whether the agent skipped the latest probe because its host was out of resources.
     pub is_skipped: bool,
@@ -113,14 +113,15 @@ impl LiveRow {
     pub fn reconfigured(mut self, watched: MonitoredTarget) -> LiveRow {
         for timeline in self.timelines() {
             timeline.rules = watched.rules.clone();
-            // A shorter interval takes effect only once the agent reports that it uses it.
+            // Keep the longer of the old and new intervals until the agent reports that it uses the
+            // new one.
             timeline.interval = timeline.interval.max(watched.target.interval);
         }
         let certificate = if watched.target.script.has_tls() { self.certificate } else { None };
         LiveRow { target: watched.target, certificate, ..self }
     }
 
-    /// Returns the names of the target and the agent, by which agent-target pairs are sorted.
+    /// Returns the target name and the agent name, which together form the sort key.
     pub fn names(&self) -> (&Name, &Name) {
         (&self.target.name, &self.agent)
     }
@@ -189,12 +190,12 @@ impl LiveRow {
         }
     }
 
-    /// Applies the latest result that an agent sent outside its record stream.
+    /// Applies the latest result that an agent sent separately from its stream of records.
     ///
-    /// The outcome has been the same since `began`, so a failure counts once for each probe
-    /// interval since then that has not been counted yet. `manager_time` converts the agent's
-    /// timestamps. If `is_behind` is set, the result is provisional until the agent's records have
-    /// caught up.
+    /// `began` is when the current series of successes or failures started. A failure is counted
+    /// once for each probe interval since then, except for intervals that were already counted.
+    /// `manager_time` converts the agent's timestamps to the manager's clock. If `is_behind` is
+    /// set, the result is provisional until the agent has delivered its backlog.
     pub fn apply_latest_result(
         &mut self,
         finding: RowResult,
@@ -206,8 +207,8 @@ impl LiveRow {
         let ok = finding.why.is_none();
         self.reported = true;
 
-        // Compare the outcome too, because different results have the same timestamp if the clock
-        // has stopped.
+        // Compare success or failure as well as the timestamp, because different results share a
+        // timestamp if the agent's clock has stopped.
         let is_duplicate = self
             .last
             .as_ref()
@@ -222,7 +223,7 @@ impl LiveRow {
             Some(last) if (began..finding.at).contains(&last.at) => {
                 (count_intervals(finding.at.since(last.at), interval), finding.at)
             }
-            // Add one for the result at `began`, which hasn't been counted yet either.
+            // Count one result per interval since `began`, plus the result at `began` itself.
             _ => (count_intervals(finding.at.since(began), interval).saturating_add(1), began),
         };
         let streak = Streak {
@@ -250,14 +251,14 @@ impl LiveRow {
     fn set_last(&mut self, result: RowResult) {
         let was_waiting = self.is_waiting();
         self.last = Some(result);
-        // A heartbeat's state is unknown whether or not it is waiting for the job's first check-in,
-        // so the timeline may not change when that wait begins or ends.
+        // Force a re-evaluation when a heartbeat check starts or stops waiting for its job's first
+        // check-in. Its state is unknown in both cases, so the timeline may show no change.
         if self.is_waiting() != was_waiting {
             self.mark_changed();
         }
     }
 
-    /// Returns whether the target is a heartbeat that, according to the latest result, is waiting
+    /// Returns whether the latest result shows that the target is a heartbeat check that is waiting
     /// for its job's first check-in.
     pub fn is_waiting(&self) -> bool {
         let Some(RowResult { why: Some(why), text, .. }) = &self.last else {
@@ -266,8 +267,9 @@ impl LiveRow {
         heartbeat::is_waiting(*why, text)
     }
 
-    /// Drops the provisional timeline once the agent has delivered its backlog. If the backlog had
-    /// no result for this target, the provisional timeline becomes the real one instead.
+    /// Discards the provisional timeline once the agent has delivered its backlog. If the backlog
+    /// had no result for this target, the provisional timeline is kept as the permanent one
+    /// instead.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
             if self.timeline.last.is_none() {
@@ -277,7 +279,8 @@ impl LiveRow {
         }
     }
 
-    /// Returns the scope of the target's address, or `None` if its name has not been resolved yet.
+    /// Returns the scope (such as private or public) of the target's address, or `None` if its host
+    /// name has not been resolved yet.
     pub fn scope(&self) -> Option<AddressScope> {
         match self.target.address.literal() {
             Some(addr) => Some(AddressScope::classify(addr.ip(), |_| false)),
@@ -305,7 +308,8 @@ impl LiveRow {
         Some(RowState { target: self.target.name.clone(), verdict, since, interval_ms })
     }
 
-    /// Shifts all times from `since` onwards by `by_ms`, after the manager's clock was stepped.
+    /// Shifts all timestamps at or after `since` by `by_ms`, to compensate for a step of the
+    /// manager's clock.
     pub fn shift_times(&mut self, since: Wall, by_ms: i64) {
         for timeline in self.timelines() {
             timeline.move_times(since, by_ms);
@@ -318,7 +322,8 @@ impl LiveRow {
         }
     }
 
-    /// Marks the timelines as changed and resets the scheduling state, for a full evaluation.
+    /// Marks the timelines as changed and clears the dirty flag and the timer, in preparation for a
+    /// full evaluation.
     pub fn invalidate(&mut self) {
         self.mark_changed();
         self.is_dirty = false;
@@ -332,8 +337,8 @@ impl LiveRow {
         self.last_seen.map_or(self.created_at, |seen| seen.after(after))
     }
 
-    /// Sets a timer for the time at which the last result becomes stale. Returns that time, and the
-    /// caller must schedule the timer.
+    /// Returns the time at which the last result becomes stale, and records that a timer is set for
+    /// it. The caller must add that timer to the queue.
     ///
     /// Returns `None` if the result is already stale or a pending timer will fire in time.
     pub fn arm_stale_timer(&mut self, now: Wall) -> Option<Wall> {
@@ -354,7 +359,8 @@ impl LiveRow {
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         let changed = std::mem::take(&mut timeline.changed);
         let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        // A late result can move the start of the stale period.
+        // Always rebuild a timeline that is or was stale, because a late result can move the start
+        // of the stale period.
         if !changed && !was_stale && !is_stale {
             return None;
         }
@@ -365,7 +371,7 @@ impl LiveRow {
         Some(timeline.finish())
     }
 
-    /// Returns when `state` began. For the stale state, returns when the last result arrived.
+    /// Returns when `state` began or, if `state` is `Stale`, when the last result arrived.
     pub fn since(&self, state: State, timeline: &Timeline) -> Option<Wall> {
         match state {
             State::Stale => self.last_seen,
@@ -376,7 +382,8 @@ impl LiveRow {
     }
 }
 
-/// Returns the number of intervals in `elapsed`, rounded to the nearest because probe times jitter.
+/// Returns the number of intervals in `elapsed`, rounded to the nearest integer to allow for jitter
+/// in probe times.
 fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
     let interval_ms = millis(interval);
     let count = millis(elapsed).saturating_add(interval_ms / 2) / interval_ms.max(1);

@@ -91,21 +91,23 @@ struct LiveAgent {
     announced: Option<TimedCondition>,
     /// Determines which target each of the agent's records belongs to.
     matcher: Matcher,
-    /// Distributes the agent's records among its targets.
+    /// Routes each of the agent's records to the targets that it concerns.
     records: RecordRouter,
     /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
-    /// The last record of the backlog that the agent still had to deliver when it sent its latest
-    /// results. Cleared once that record has arrived.
+    /// The epoch and sequence number of the last record in the agent's backlog, or `None` once that
+    /// record has arrived.
     awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down. Cleared as soon as one of the targets that test the
     /// uplink is up again.
     uplink_down: Option<Wall>,
-    /// Whether any probe outcome has arrived since the agent was last disconnected.
+    /// Whether the agent has reported a probe result or a skipped probe since it was last
+    /// disconnected.
     has_delivered: bool,
     /// When the agent's most recent result arrived.
     result_at: Option<Wall>,
-    /// When the agent last reconnected or regained its uplink, or the manager woke from sleep.
+    /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
+    /// woke from sleep.
     resumed_at: Wall,
     site: LiveSite,
     guess: Option<guesses::Guess>,
@@ -117,8 +119,7 @@ pub struct Board {
     /// The agents, in fleet file order.
     agents: Vec<LiveAgent>,
     agent_nos: HashMap<Name, AgentNo>,
-    /// One entry for each target and each agent that probes it, sorted by target name and then by
-    /// agent name.
+    /// One entry per agent-target pair, sorted by target name and then by agent name.
     rows: Vec<LiveRow>,
     /// What has been announced about each target. The targets are sorted by name, as in `plan`.
     targets: Vec<AnnouncedTarget>,
@@ -129,10 +130,10 @@ pub struct Board {
     dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
-    /// The number of finished outages recorded for notification so far.
+    /// The sequence number of the last finished outage that was recorded for notification.
     ended: u64,
-    /// The state saved before a restart, held until the first fleet is set. `None` if no state was
-    /// saved.
+    /// The state that was saved before a restart, if any. It is kept here until the first fleet is
+    /// set.
     saved_state: Option<SavedAnnouncements>,
     catalogue: Arc<Catalogue>,
     /// Finished outages of removed targets, kept so that they are not announced again if the target
@@ -153,15 +154,15 @@ pub struct Board {
     started_at: Wall,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// When the last usable result arrived, and the shortest probe interval among the preceding
-    /// results.
+    /// When the last conclusive probe result arrived, and the shortest probe interval among the
+    /// targets that have been delivering such results.
     last_usable_result: (Wall, Duration),
     /// Whether the records come from a replay of stored history instead of from live agents.
     pub(crate) is_rehearsal: bool,
     /// The time before which the timelines are incomplete.
     replayed_from: Wall,
-    /// Whether the periods that are subtracted from downtime have changed since the result of
-    /// [`Board::saved_announcements`] was last saved.
+    /// Whether the periods excluded from downtime have changed since [`Board::saved_announcements`]
+    /// was last written to disk.
     pub(crate) has_unsaved_gaps: bool,
 }
 
@@ -178,9 +179,10 @@ impl Board {
             .map(|agent| &agent.name)
     }
 
-    /// Applies an agent's latest result for each target, as of its record `seq`.
+    /// Applies an agent's latest result for each target. `seq` is the sequence number of the
+    /// agent's newest record when it sent them.
     ///
-    /// The message is ignored if newer records have already arrived.
+    /// The results are ignored if newer records have already arrived.
     pub fn apply_latest_results(
         &mut self,
         name: &Name,
@@ -208,8 +210,8 @@ impl Board {
         }
     }
 
-    /// Resets the last received sequence number of `epoch` to `seq`, so that the latest results of
-    /// an agent that was restored from a snapshot are accepted again.
+    /// Resets the last received sequence number of `epoch` to `seq`. Without this, an agent that
+    /// was restored from a snapshot would have its latest results ignored as outdated.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
         let Some(agent) = self.agent_mut(name) else { return };
         if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
@@ -235,8 +237,8 @@ impl Board {
             let row = &mut self.rows[row];
             row.reported = true;
             if connected {
-                // A live record shows that the target is being probed right now, even if the
-                // agent's clock is wrong.
+                // Treat the record as current even if the agent's clock is wrong, because a live
+                // record shows that the target is being probed right now.
                 row.last_seen = row.last_seen.max(Some(now));
             }
         }
@@ -249,7 +251,8 @@ impl Board {
         }
     }
 
-    /// Applies a record that is not live, such as one read from the stored history.
+    /// Applies an agent's record without assuming that it is recent, so it may come from the stored
+    /// history.
     ///
     /// For a probe result, returns the index of its agent-target pair, unless the result is part of
     /// a backlog and newer results are already known.
@@ -324,7 +327,8 @@ impl Board {
         }
     }
 
-    /// Notes that the records about to be replayed for `agent` start no earlier than `since`.
+    /// Starts the timelines of `agent` at `since`, the time from which its history is about to be
+    /// replayed.
     pub fn set_replay_start(&mut self, agent: &Name, since: Wall) {
         self.replayed_from = self.replayed_from.max(since);
         self.update_rows_of(agent, |row| row.timeline.set_start(since));
@@ -362,11 +366,12 @@ impl Board {
             .collect()
     }
 
-    /// Shifts the stored times after the manager's clock was stepped by `by_ms`, so that ages stay
-    /// correct.
+    /// Shifts the stored timestamps to compensate for a step of `by_ms` in the manager's clock, so
+    /// that elapsed times stay correct.
     ///
-    /// A forward step leaves times from before the manager's start unchanged. A host without a
-    /// real-time clock boots with a time in the past, but the times it saved earlier are correct.
+    /// A forward step doesn't affect timestamps from before the manager started. A host without a
+    /// real-time clock boots with its clock in the past, but the timestamps it saved earlier are
+    /// correct.
     pub fn shift_times(&mut self, by_ms: i64) {
         let since = if by_ms > 0 { self.started_at } else { Wall(0) };
         for row in &mut self.rows {
@@ -386,9 +391,8 @@ impl Board {
             times.extend(&mut target.held_since);
             times.extend(&mut target.lost_at);
             times.extend([&mut target.visible_at, &mut target.unmuted_at]);
-            // Correct the times of past outages for the clock step too. Otherwise they would no
-            // longer match the corrected timelines, and would be mistaken for new outages and
-            // announced a second time.
+            // Shift finished outages by the clock step too. If they no longer matched the shifted
+            // timelines, they would be mistaken for new outages and announced again.
             for outage in &mut target.finished_outages {
                 times.extend([&mut outage.from, &mut outage.until]);
             }
@@ -398,7 +402,7 @@ impl Board {
         }
         times.extend(self.unassigned.iter_mut().map(|target| &mut target.since));
         for time in times {
-            // Zero stands for "never".
+            // Don't shift a zero timestamp, which means "never".
             if *time >= since && *time > Wall(0) {
                 *time = time.offset_by(by_ms);
             }

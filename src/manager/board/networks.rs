@@ -7,7 +7,7 @@ use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::model::Name;
 use crate::model::config::BUILT_IN;
 
-/// A target and some of its agents.
+/// A target and a list of agents that probe it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ProbedFrom {
     pub target: Name,
@@ -30,7 +30,8 @@ impl LiveAgent {
 
 impl Board {
     /// Returns the targets that are up, but whose address would refer to a different device for a
-    /// new agent that connects from `origin`. Each target is listed with the agents that reach it.
+    /// new agent that connects from `origin`. Each target is listed with the agents that can
+    /// currently reach it.
     pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
         let mut found = Vec::new();
         if !origin.is_outside() {
@@ -71,8 +72,7 @@ impl Board {
         found
     }
 
-    /// Returns whether the target in `row` was responding when the agent in `row` last knew its
-    /// state.
+    /// Returns whether the last known state of an agent-target pair is that the target responds.
     fn last_reached(&self, row: RowNo) -> bool {
         let latest = self.verdicts.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))

@@ -19,7 +19,8 @@ pub(crate) enum Network {
     /// The manager's own network, including the private networks that the manager reaches without
     /// NAT.
     Home,
-    /// The network behind this IPv4 address or IPv6 prefix.
+    /// A remote network, identified by the IPv4 address or IPv6 prefix that its agents connect
+    /// from.
     Behind(IpAddr),
 }
 
@@ -40,7 +41,8 @@ impl Origin {
     /// Returns whether the agent connects through NAT or from a public address.
     pub fn is_outside(self) -> bool {
         let scope = AddressScope::classify(self.agent, |ip| ip == self.manager);
-        // With IPv6, even hosts in the same LAN have public addresses.
+        // Treat an IPv6 agent in the manager's subnet as local, because with IPv6 even hosts on the
+        // same LAN have public addresses.
         let is_neighbour = self.agent.is_ipv6() && subnet(self.agent) == subnet(self.manager);
         self.is_translated || (scope == AddressScope::Public && !is_neighbour)
     }

@@ -20,8 +20,9 @@ pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
 impl Board {
     /// Evaluates whether a target has a partial outage, and tracks certificate mismatches.
     ///
-    /// Returns the condition, or `None` if it is not known, and the future time at which a current
-    /// disagreement reaches [`PARTIAL_OUTAGE_DELAY`].
+    /// The first return value is the condition, or `None` if it is not known. If the agents
+    /// disagree but have not yet done so for [`PARTIAL_OUTAGE_DELAY`], the second value is when
+    /// that delay ends.
     pub(super) fn evaluate_partial_outage(
         &mut self,
         target: TargetNo,
@@ -85,8 +86,8 @@ impl Board {
         )
     }
 
-    /// Returns the agent-target pairs whose certificate differs from the one seen by the first
-    /// agent that reaches the target.
+    /// Returns the agent-target pairs that see a different certificate than the first agent that
+    /// can connect to the target.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
@@ -99,7 +100,8 @@ impl Board {
 /// it.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
-        // After a restart, the agents don't all report at once.
+        // Assume that the target may still be down, because agents don't all report at once after a
+        // restart.
         State::Unknown => true,
         State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
         _ => false,

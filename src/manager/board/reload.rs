@@ -51,7 +51,8 @@ impl Board {
         self.update_unassigned(fleet, now);
     }
 
-    /// Redacts from the event log the names of entries that were removed with `remove --with-data`.
+    /// Redacts the names of targets, groups and agents that were deleted with `remove --with-data`
+    /// from the event log.
     fn redact_forgotten(&mut self) {
         for event in &mut self.events {
             let text = self.catalogue.redact(&event.text, event.at);

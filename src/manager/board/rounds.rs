@@ -1,9 +1,11 @@
 //! Schedules evaluation rounds.
 //!
-//! In each round the board evaluates whatever has changed. The alert receivers then inspect the
-//! board if there are new events or one of their timers is due, and at least once per [`MAX_ROUND_INTERVAL`].
+//! Each round evaluates the targets and agents that have changed. The alert receivers then inspect
+//! the new state if there are new events or one of their timers is due, and at least once per
+//! [`MAX_ROUND_INTERVAL`].
 //!
-//! This module performs no I/O, so a running manager, a rehearsal and a simulated fleet share it.
+//! This module performs no I/O, so it is shared by the live manager, replays of stored history and
+//! simulations.
 
 use std::time::Duration;
 
@@ -33,9 +35,10 @@ pub struct Rounds {
 }
 
 impl Rounds {
-    /// Runs one round and returns whether it produced new events.
+    /// Runs one evaluation round and returns whether it produced new events.
     ///
-    /// `observe` lets all receivers inspect the board and returns the earliest of their deadlines.
+    /// The `observe` callback shows the current state to all alert receivers, and returns the
+    /// earliest of their deadlines.
     pub fn run_round(
         &mut self,
         board: &mut Board,
@@ -44,8 +47,8 @@ impl Rounds {
         observe: impl FnOnce(&BoardView<'_>) -> Option<Wall>,
     ) -> bool {
         let was_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
-        // A replay of past results skips idle rounds, so a long gap there doesn't mean that the
-        // host was asleep.
+        // Don't treat a long gap as host sleep when replaying past results, because a replay skips
+        // idle rounds.
         if was_paused && !board.is_rehearsal {
             board.wake(now);
         }

@@ -1,8 +1,9 @@
-//! Filters the problems of an agent that serves several sites, keeping those of one site.
+//! Filters the problems of an agent that serves several sites, so that each alert receiver sees
+//! only those of its own site.
 //!
 //! An agent's problems include target names, and the error for a rejected configuration can quote
 //! addresses. A receiver that covers only some of the agent's targets must not see the other
-//! targets, and doesn't need problems that affect only those.
+//! targets, and doesn't need to know about problems that affect only them.
 
 use super::{Board, LinkState};
 use crate::base::units::Host;
@@ -12,10 +13,10 @@ use crate::model::{Name, Target};
 /// The details of an agent's problems that a receiver may see.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VisibleTrouble {
-    /// The receiver covers all of the agent's targets, and gets the usual message.
+    /// The receiver is subscribed to all of the agent's targets, and gets the full message.
     All,
-    /// The receiver covers only some of the agent's targets, and gets this description, which omits
-    /// the others.
+    /// The receiver is subscribed to only some of the agent's targets, and gets this description,
+    /// which omits the other targets.
     Restricted(String),
     /// No problem affects the receiver's targets.
     Unaffected,
@@ -48,15 +49,15 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent may report more unresolved targets than it lists by name. Any target with a host
-    // name could be one of the unlisted ones.
+    // The agent may count more unresolved targets than it lists by name. Assume that any selected
+    // target with a host name could be one of the unlisted ones.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(named.count() as u64);
 
-    // Keep the agent's limitations if they affect any selected target. They contain only target
-    // names, and the receiver redacts those itself.
+    // Keep the list of targets that the agent can't check as configured if it includes a selected
+    // target. The list needs no filtering, because the receiver redacts target names itself.
     restricted.limitations.take_if(|limitations| {
         selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
     });

@@ -36,11 +36,11 @@ pub struct BlindSpot<'a> {
     /// The earliest time at which the problem may be reported, which is when the grace period has
     /// expired for all of the target's agents.
     pub(crate) due: Wall,
-    /// The latest time at which the target had a usable result, was added or was unmuted.
-    /// Notifications before this time can't have been about the current problem.
+    /// The most recent time at which the target was added, was unmuted or had a conclusive result.
+    /// Any notification sent before then was about an earlier problem.
     pub(crate) fine_at: Wall,
-    /// Whether a problem of the agent itself, such as a disconnection or an uplink outage, explains
-    /// why it can't check the target.
+    /// Whether the target can't be checked because of a problem that is already reported for the
+    /// agent itself, such as a disconnection or an uplink outage.
     pub(crate) is_explained: bool,
 }
 
@@ -57,8 +57,8 @@ pub enum Visibility {
 }
 
 impl Board {
-    /// Returns the reason why each stale or unknown target can't be checked, even if it is too
-    /// early to report it. Muted targets are omitted.
+    /// Returns the reason why each stale or unknown target can't be checked, including targets that
+    /// are still in their grace period. Muted targets are omitted.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
@@ -73,8 +73,8 @@ impl Board {
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
                 due = due.max(diagnosis.due);
-                // The stored history doesn't show whether results are missing because of a fault or
-                // because the manager was stopped.
+                // When replaying stored history, skip missing results, because they may only mean
+                // that the manager was stopped.
                 if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
@@ -83,18 +83,19 @@ impl Board {
                 spot.due = due;
             }
         }
-        // Skip this in a replay, because the stored history doesn't show when a target had no
-        // agent.
+        // Omit targets without an agent when replaying stored history, because the history doesn't
+        // show when a target had no agent.
         if !self.is_rehearsal {
             spots.extend(self.unassigned_blind_spots());
         }
         spots
     }
 
-    /// Returns whether a failure to check a target, found in a replayed history, may have a
-    /// harmless explanation.
+    /// Returns whether a gap in a target's replayed history may have a harmless explanation, such
+    /// as the manager having been stopped.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // A target without any result may not have been in the fleet yet.
+        // Don't blame a disconnection if the target has no results at all, because it may not have
+        // been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
@@ -122,7 +123,8 @@ impl Board {
         let agent = &self.agents[self.plan.agents[index]];
         let state = self.verdicts.row(index).state();
         let interval = row.current().interval.max(row.target.interval);
-        // A heartbeat's state is known as soon as its agent has started.
+        // Allow no time for a heartbeat check's first result, because its state is known as soon as
+        // its agent has started.
         let first_within = if row.target.kind.is_heartbeat() {
             Duration::ZERO
         } else {
@@ -146,15 +148,15 @@ impl Board {
         }
     }
 
-    /// Returns whether a target is a heartbeat whose job has not checked in yet and has not missed
-    /// a deadline.
+    /// Returns whether a target is a heartbeat check that has had no check-in yet and has not
+    /// missed a deadline.
     pub(super) fn is_waiting(&self, target: TargetNo) -> bool {
         self.verdicts.target(target).state() == State::Unknown
             && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
     }
 
-    /// Records when a target becomes, or stops being, stale or unknown. A heartbeat that is waiting
-    /// for its job's first check-in counts as neither.
+    /// Records when a target's state is lost (becomes stale or unknown) and when it is regained. A
+    /// heartbeat check that is waiting for its job's first check-in doesn't count as lost.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let state = self.verdicts.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
@@ -175,7 +177,8 @@ impl Board {
             return self.unassigned_visibility(name);
         };
         let known = &self.targets[target];
-        // After a restart, the state comes from the history until an agent confirms it.
+        // Require a report from an agent, because after a restart the state comes only from the
+        // stored history.
         let is_confirmed = self.plan.rows_of(target).any(|row| self.rows[row].reported);
         if known.muted.is_some() {
             Visibility::Muted
@@ -186,7 +189,8 @@ impl Board {
         }
     }
 
-    /// If the record is the outcome of a probe, notes that the agent has delivered one.
+    /// If `body` is a probe result or a probe skipped for lack of resources, records that the agent
+    /// is delivering results.
     pub(super) fn record_delivery(&mut self, name: &Name, body: &Body, now: Wall) {
         let skipped = match body {
             Body::Result(_) => None,
@@ -207,8 +211,8 @@ impl Board {
 
     /// Announces an agent's condition.
     ///
-    /// An agent that was disconnected keeps the condition "away" until its results arrive again,
-    /// because a link can be good enough to connect but too poor to deliver data.
+    /// After a disconnection, the agent is still reported as disconnected until its results arrive
+    /// again, because a link can be good enough to connect but too poor to deliver data.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
         let is_undecided = self.awaits_results(index, now)
             || self.awaits_cause(index, now)
@@ -242,8 +246,8 @@ impl Board {
     /// of its targets are stale.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
-        // If the agent has rejected its configuration, report that instead, because it explains the
-        // missing results better.
+        // Don't wait for results from an agent that has rejected its configuration. Reporting the
+        // rejection explains the missing results better.
         let is_ready =
             agent.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
         let is_back = agent.has_condition(Condition::Away) && is_ready;
@@ -286,7 +290,8 @@ impl Board {
         notes
     }
 
-    /// Restarts the grace period of all agents after the manager's host was asleep or paused.
+    /// Restarts the grace period for every agent's missing results. Call this after the manager's
+    /// host was asleep or paused.
     pub(super) fn wake(&mut self, now: Wall) {
         self.woke_at = now;
         for agent in &mut self.agents {
@@ -295,7 +300,7 @@ impl Board {
     }
 }
 
-/// Describes an agent that has reconnected but delivers no results.
+/// The status text for an agent that has reconnected but delivers no results.
 pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
 /// Maximum number of reasons shown for why one agent can't check its targets.
 const NOTES_MAX: usize = 3;
@@ -317,11 +322,13 @@ impl LiveAgent {
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A notification names only the most severe problem, and storage problems come first.
+            // A storage problem hides the agent's other problems, because a notification names only
+            // the most severe one. It doesn't explain why a target can't be checked.
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
-            // An older agent isn't sent the targets that its version can't probe.
+            // Missing results are expected if the agent's version is too old to probe the target,
+            // because the target is then left out of its configuration.
             Condition::Trouble => {
                 cause == Blindness::NoResults && link.caveat_for(target).is_some()
             }

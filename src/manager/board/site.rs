@@ -2,9 +2,9 @@
 //!
 //! The cause of a disconnection is in the records that the agent delivers when it reconnects, so
 //! the reconnection is announced only after that backlog has arrived, or after a short timeout. If
-//! the records show no fault, either the manager was unreachable or the agent could not measure its
-//! line. The board distinguishes these cases, because only the board has the state of the other
-//! agents during that time.
+//! the records show no fault, either the manager was unreachable or the agent could not test its
+//! internet connection. This module distinguishes these cases by checking what happened to the
+//! other agents during that time.
 
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ use crate::model::{Epoch, Name, PathEvidence, Wall};
 /// Maximum delay before a reconnection is announced, while waiting for the agent's backlog to
 /// reveal why it was disconnected.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
-/// Maximum number of agent runs, network faults and disconnections that are kept per site.
+/// Maximum number of entries in each of a site's lists of agent restarts, network faults and
+/// disconnections.
 const RECENT_MAX: usize = 16;
 
 /// The recent history of one agent's site.
@@ -35,8 +36,8 @@ pub(super) struct LiveSite {
     absences: Vec<Absence>,
     /// The time of the last contact before a disconnection whose cause has not been assessed yet.
     pub lost_at: Option<Wall>,
-    /// The latest disconnection that counts as a site outage with an unknown cause. Cleared once it
-    /// has been handed over to be saved.
+    /// The latest disconnection that counts as a site outage with an unknown cause. Cleared when it
+    /// is taken to be written to disk.
     unsaved: Option<Span>,
 }
 
@@ -49,7 +50,8 @@ impl LiveSite {
 }
 
 impl LiveAgent {
-    /// Remembers the last contact if the `new` state of the link is the start of a disconnection.
+    /// Records the time of the last contact if the `new` link state shows that the agent has just
+    /// disconnected.
     pub(super) fn track_absence(&mut self, new: &LinkState) {
         if self.connected_link().is_some() && !new.connected {
             self.site.lost_at.get_or_insert(new.last_contact());
@@ -65,8 +67,8 @@ impl LiveAgent {
         let Some((epoch, seq)) = link.backlog_end else { return true };
         match self.newest {
             Some((current, newest)) if current == epoch => newest >= seq,
-            // After the agent's host is restored from a snapshot, its records continue under
-            // another epoch.
+            // Fall back to a timeout if the awaited record belongs to another epoch, as happens
+            // after the agent's host is restored from a snapshot.
             _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
         }
     }
@@ -148,7 +150,8 @@ impl Board {
         if !timeline.outages_within(span).is_empty() {
             return false;
         }
-        // Results are also missing if the agent had to delete them.
+        // Check that no records were lost, so that results that the agent had to delete are not
+        // mistaken for a pause in probing.
         let has_all_records = timeline.running.iter().any(|running| {
             running.from <= span.from && span.until <= running.until.after(SIGNIFICANT)
         });
@@ -180,7 +183,8 @@ impl Board {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // An agent can test its internet connection only if it communicates with a public address.
+        // Trust the agent's own diagnosis of its internet connection only if it communicates with a
+        // public address, because it can't test the connection otherwise.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -249,8 +253,8 @@ impl Board {
         let span = Span { from: change.was.since, until: change.is.since };
         let mut outages = self.site_outages(index, span, now);
         if change.was.condition == Condition::UplinkDown {
-            // The message already states that the network was down, so keep only causes that were
-            // measured.
+            // The message already states that the network was down, so add a cause only if the
+            // agent measured it rather than guessed it.
             outages
                 .retain(|outage| outage.evidence.is_some_and(|found| found != PathEvidence::Guess));
         }

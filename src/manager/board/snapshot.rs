@@ -1,7 +1,7 @@
-//! Point-in-time copies of the board, for the displays and the `status` command.
+//! Point-in-time copies of the monitoring state, for the displays and the `status` command.
 //!
-//! Targets are ordered by severity, with down targets first. Row details are copied only for the
-//! requested page of targets, which keeps snapshots of a large fleet cheap.
+//! Targets are ordered by severity, with down targets first. Per-agent details are copied only for
+//! the requested page of targets, which keeps snapshots of a large fleet cheap.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -42,8 +42,8 @@ pub struct RowStatus {
     pub flapping: bool,
     /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
-    /// The duration of the latest probe in microseconds, whether or not it succeeded. A heartbeat
-    /// has none.
+    /// The duration of the latest probe in microseconds, whether or not it succeeded. Always `None`
+    /// for a heartbeat check.
     pub us: Option<u64>,
     /// The kind of failure, or `None` if the latest probe succeeded.
     pub why: Option<FailureKind>,
@@ -62,8 +62,8 @@ pub struct RowStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OverallStatus {
     pub state: State,
-    /// When the state began. If the target's overall timeline doesn't show this, the latest time at
-    /// which one of its agents saw the state begin is used instead.
+    /// When the target entered its current state. If the combined timeline doesn't show this, it is
+    /// the most recent time at which one of the agents saw the target enter that state.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
@@ -73,7 +73,8 @@ pub struct OverallStatus {
     pub is_partly_down: bool,
     /// The start of the partial outage, if one has been announced.
     pub partial_outage_since: Option<Wall>,
-    /// Whether the state is unknown only because the target is waiting for its first heartbeat.
+    /// Whether the state is unknown only because the target is a heartbeat check that is waiting
+    /// for its first check-in.
     pub(crate) is_waiting: bool,
 }
 
@@ -92,8 +93,8 @@ pub struct AgentStatus {
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.
     pub blindness: Vec<String>,
-    /// Whether the agent can only guess the state of its own network, because it has no reliable
-    /// hosts against which to test it.
+    /// Whether the agent can only guess if its network works, because it has neither a router to
+    /// ping nor targets that test its uplink.
     pub is_guessing: bool,
 }
 
@@ -102,15 +103,15 @@ pub struct AgentStatus {
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     pub now: Wall,
-    /// The time zone in which to display times. The board sets it to the fleet's.
+    /// The time zone in which to display times. Initially, this is the fleet's time zone.
     pub zone: Zone,
     /// The status of each target as seen by each agent, grouped by target. Targets are ordered by
     /// state (down, unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
     /// The agents, in fleet file order.
     pub agents: Vec<AgentStatus>,
-    /// The invited agents that have not joined yet, each with whether its invitation is still
-    /// valid. The caller fills this in after taking the snapshot.
+    /// The invited agents that have not joined yet, each paired with a flag that is true if its
+    /// invitation is still valid. The caller fills this in after taking the snapshot.
     pub invited: Vec<(Name, bool)>,
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
@@ -132,15 +133,15 @@ pub struct TargetStatus<'a> {
     /// The duration of the latest probe in microseconds. Only agents that agree with the target's
     /// overall state are considered.
     pub last_us: Option<u64>,
-    /// The kind of failure of the probe that `last_us` refers to, or `None` if the target is
-    /// responding.
+    /// The kind of failure of the latest probe that agrees with the target's overall state, or
+    /// `None` if the target is responding.
     pub why: Option<FailureKind>,
     pub text: &'a str,
     /// The target's certificate, or the worst one if its agents see several.
     pub certificate: Option<&'a Certificate>,
     /// Statistics over the recent results of all agents.
     pub latest: RecentStats,
-    /// The highest packet loss at any of the sites. An average would hide a single bad connection.
+    /// The highest packet loss that any agent sees. An average would hide a single bad connection.
     pub loss: Ratio,
     pub rows: Vec<&'a RowStatus>,
 }
@@ -154,8 +155,8 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl OverallStatus {
-    /// Returns whether the target needs attention, which it does unless it is muted or is steadily
-    /// up for all agents.
+    /// Returns whether the target needs attention: it is not muted, and it is not steadily up for
+    /// all agents.
     pub fn needs_attention(&self) -> bool {
         self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_partly_down)
     }
@@ -168,7 +169,8 @@ impl RowStatus {
     }
 }
 
-/// Returns statistics over a target's recent results from all agents. A heartbeat has no latency.
+/// Returns statistics over a target's recent results from all agents. Latency percentiles are
+/// omitted for a heartbeat check.
 fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
     let stats = RecentStats::from_results(rows.iter().flat_map(|row| &row.recent));
     if rows.iter().any(|row| row.address.kind.is_heartbeat()) {
@@ -183,7 +185,7 @@ impl<'a> TargetStatus<'a> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
-        // Don't show a failure for a target that counts as responding, because the failure was an
+        // Hide the latest failure if the target is up or slow overall, because that failure was an
         // isolated one.
         let cause = if matches!(overall.state, State::Up | State::Slow) { None } else { last };
         Some(TargetStatus {
@@ -272,7 +274,7 @@ impl Board {
         (agents, self.events.iter().cloned().collect())
     }
 
-    /// Returns the state of each of `targets`, with `None` for unknown names.
+    /// Returns the overall status of each of `targets`, with `None` for unknown names.
     pub fn states<'n>(
         &self,
         targets: impl Iterator<Item = &'n Name>,
@@ -287,8 +289,8 @@ impl Board {
         target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
     }
 
-    /// Returns the name of each agent whose latest probe of `target` succeeded with a warning,
-    /// along with that warning. The warnings must be escaped for display.
+    /// Returns an `[agent name, warning]` pair for each agent whose latest probe of `target`
+    /// succeeded with a warning. The warnings must be escaped for display.
     pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
         let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
         let mut notes = Vec::new();

@@ -13,8 +13,8 @@ use crate::manager::silences::Muted;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::{Name, Wall};
 
-/// How long a target may be without an agent before that is reported. This allows an edit to be
-/// made in several steps.
+/// How long a target may be without an agent before this is reported. The delay allows the fleet
+/// file to be edited in several steps.
 const EDIT_GRACE: Duration = Duration::from_secs(60);
 /// How long a target may wait for an invited agent to be installed before that is reported.
 const JOIN_GRACE: Duration = Duration::from_secs(3600);
@@ -27,9 +27,10 @@ static NO_AGENT: LazyLock<Name> = LazyLock::new(|| "none".parse().expect("a vali
 pub(super) struct UnassignedTarget {
     name: Name,
     group: Option<Name>,
-    /// When the target was added or lost its last agent, or when the manager started.
+    /// When the target was added or lost its last agent. If that was before the manager started,
+    /// the start time is used instead.
     pub since: Wall,
-    /// Whether an agent will probe the target once it has joined.
+    /// Whether the target is assigned to an invited agent that has not joined yet.
     awaits_invited_agent: bool,
     is_muted: bool,
 }
@@ -54,13 +55,13 @@ impl Board {
         }
     }
 
-    /// Returns a "can't be checked" entry for each unmuted target that has no agent.
+    /// Returns a `BlindSpot` for each unmuted target that has no agent.
     pub(super) fn unassigned_blind_spots(&self) -> impl Iterator<Item = BlindSpot<'_>> {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns the status of a target that no agent probes: it either can't be checked, is muted,
-    /// or is no longer in the fleet.
+    /// Returns whether a target that no agent probes is lost (can't be checked), muted, or no
+    /// longer in the fleet.
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,

@@ -7,15 +7,15 @@
 //!
 //! | evidence | cause | the grace period ends when |
 //! |---|---|---|
-//! | the agent is disconnected | `Away` | a few seconds have passed |
-//! | the agent skipped the latest probe for lack of resources | `Exhausted` | the same |
-//! | the latest probe failed on the agent's side | `CannotProbe` | the same |
-//! | the agent sees the target down, but too few others do | `NoQuorum` | the same |
+//! | the agent is disconnected | `Away` | a few seconds pass |
+//! | the agent skipped the latest probe for lack of resources | `Exhausted` | a few seconds pass |
+//! | the latest probe failed on the agent's side | `CannotProbe` | a few seconds pass |
+//! | the agent sees the target down, but too few others do | `NoQuorum` | a few seconds pass |
 //! | there is no current result | `NoResults` | the last result is almost a minute overdue |
 //! | no name server answers, or the uplink is down | `NoNameServer`, `NoNetwork` | the agent has had time to report that itself |
 //! | results arrive, but are inconclusive | `Undecided` | enough probes for a decision were due |
 //!
-//! Only new results extend a grace period; reconnecting does not. This module is pure.
+//! Only new results extend a grace period; reconnecting does not. This module performs no I/O.
 
 use std::time::Duration;
 
@@ -27,11 +27,11 @@ use crate::model::Wall;
 /// single failed probe, and lets targets with the same cause share a message even if `group_wait`
 /// is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
-/// How long results may be missing before that is reported. This is longer than it takes to notice
-/// a dead link or an unresponsive name server, so that such a failure is reported only once, with
-/// its real cause.
+/// How long results may be missing before this is reported. It is longer than the time needed to
+/// detect a dead link or an unresponsive name server, so that those failures are reported only
+/// once, with their real cause.
 const RESULT_GRACE: Duration = Duration::from_secs(50);
-/// How long a new target, or a manager that has just started, waits for the first result.
+/// How long to wait for a target's first result after the target was added or the manager started.
 const START_GRACE: Duration = Duration::from_secs(60);
 
 words! {
@@ -73,7 +73,7 @@ pub(crate) enum LatestProbe {
     Missing,
     /// The agent skipped the probe because its host was out of resources.
     Skipped,
-    /// The result shows whether the target is up or down.
+    /// The probe's result shows whether the target is up or down.
     Usable,
     /// The agent is unable or not allowed to run this probe.
     OwnError,
@@ -96,9 +96,11 @@ pub(crate) struct Evidence {
     /// When the latest result arrived.
     pub result_at: Wall,
     pub stale_at: Wall,
-    /// When the agent last came back after an interruption, or the manager woke from sleep.
+    /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
+    /// woke from sleep.
     pub resumed_at: Wall,
-    /// If the agent is delivering a backlog, the time at which the latest result from it arrived.
+    /// When the agent's most recent result arrived, or `None` if the agent is not delivering a
+    /// backlog.
     pub backlog_at: Option<Wall>,
     pub interval: Duration,
     pub timeout: Duration,
@@ -141,8 +143,7 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 
 fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // The deadline for the first result. Even if many targets were added together, all of them are
-    // probed by then.
+    // The deadline for a target's first result. It holds even if many targets were added at once.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

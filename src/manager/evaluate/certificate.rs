@@ -9,11 +9,11 @@ use crate::base::units::pluralize;
 use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// The numbers of days before expiry at which reminders are sent after the first warning.
+/// How many days before a certificate expires to send each reminder that follows the first warning.
 const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
-/// Returns the certificate that most urgently needs attention. Flawed certificates take precedence,
-/// and after that, the earliest expiry decides.
+/// Returns the certificate that most urgently needs attention. Invalid certificates come first,
+/// followed by the one that expires soonest.
 pub fn worst<'c>(seen: impl Iterator<Item = &'c Certificate>) -> Option<&'c Certificate> {
     seen.min_by_key(|certificate| (certificate.flaw.is_none(), certificate.until))
 }
@@ -61,7 +61,7 @@ pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
     }
 }
 
-/// Like [`describe`], but without the date.
+/// Describes a certificate's status like [`describe`], but without the date.
 fn status_text(certificate: &Certificate, now: Wall) -> String {
     match (certificate.flaw, certificate.until.since(now).as_secs() / DAY.as_secs()) {
         _ if certificate.until <= now => "has expired".to_string(),

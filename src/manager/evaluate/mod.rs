@@ -9,7 +9,7 @@
 //! 4. [`quorum`] combines the rows of a target into the target's state.
 //!
 //! [`fleet_timelines`] runs the last two stages for a whole fleet, in the dependency order that
-//! [`layout`] computes. `site` builds the timeline of each agent's own line, LAN and host. Nothing
+//! [`layout`] computes. `site` builds the timeline of each agent's uplink, LAN and host. Nothing
 //! here does I/O or reads the clock.
 
 pub(crate) mod blindness;

@@ -5,8 +5,8 @@
 //! be distinguished from a slow server.
 //!
 //! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at
-//! all, its requests count only once the target replies again without having been down, so that an
-//! outage is not reported as loss as well.
+//! all, its requests count as lost only if the target replies again before it is declared down.
+//! This prevents an outage from also being reported as packet loss.
 
 use crate::model::Sample;
 use crate::model::stats::Ratio;
@@ -21,9 +21,9 @@ const INITIAL_RTO_US: u64 = 1_000_000;
 pub enum Packets {
     /// A TCP connection was established in this many microseconds.
     Connected(u64),
-    /// A ping or DNS request was answered after this many others were lost.
+    /// A ping or DNS request was answered, after the given number of lost requests.
     Answered(u32),
-    /// This many attempts got no response.
+    /// The probe got no response in the given number of attempts.
     Unanswered(u32),
 }
 
@@ -93,11 +93,13 @@ impl Loss {
     /// Records a connection that took `us` microseconds to establish.
     pub fn record_connect(&mut self, us: u64) {
         let baseline_us = if self.count == 0 { us } else { self.baseline_us };
-        // Allow a margin, because the retransmitted handshake may be faster than the baseline.
+        // Require only 80% of the retransmission timeout on top of the normal connect time, because
+        // the retransmitted handshake may be faster than normal.
         let threshold_us = baseline_us + INITIAL_RTO_US * 4 / 5;
         let is_retransmitted = us >= threshold_us.max(INITIAL_RTO_US);
         self.push(is_retransmitted);
-        // Let the baseline rise slowly, so that it adapts if the route gets longer.
+        // Let the estimate of the normal connect time rise slowly, so that it adapts if the route
+        // gets longer.
         self.baseline_us = us.min(baseline_us + INITIAL_RTO_US / 64);
     }
 
@@ -112,10 +114,10 @@ impl Loss {
         Ratio(self.retransmitted.count_ones().into(), self.count.into())
     }
 
-    /// Updates and returns whether loss is high, with hysteresis.
+    /// Updates and returns whether packet loss is high, with hysteresis.
     ///
-    /// Loss becomes high at `percent` of a full window, and stays high until it falls below half of
-    /// that.
+    /// Loss becomes high when it reaches `percent` percent of the window's capacity, and stays high
+    /// until it falls below half of that threshold.
     pub fn update_is_high(&mut self, percent: u32) -> bool {
         let scale = if self.is_high { 200 } else { 100 };
         self.is_high = self.retransmitted.count_ones() * scale >= percent * WINDOW_LEN;

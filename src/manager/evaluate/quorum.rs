@@ -32,7 +32,8 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
         DownWhen::All => down > 0 && responding == 0,
         DownWhen::Majority => down > responding,
         DownWhen::Any => down > 0,
-        // The target may have fewer agents than the quorum requires.
+        // If the target has fewer agents than the quorum requires, it is down when all of them see
+        // it down.
         DownWhen::AtLeast(quorum) => down > 0 && down >= quorum.min(counts.iter().sum()),
     };
 
@@ -43,7 +44,8 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
     } else if up > 0 {
         State::Up
     } else if down > 0 {
-        // No agent gets a response, but too few of them see the target down to reach the quorum.
+        // The state is unknown, because no agent gets a response but too few see the target down to
+        // form a quorum.
         State::Unknown
     } else if counts[State::Unreachable as usize] > 0 {
         State::Unreachable

@@ -1,12 +1,12 @@
-//! Routes the records of one agent to its rows: probe results, results expanded from summaries, and
-//! the start and end of probing.
+//! Routes the records of one agent to the timelines of its targets. These records are probe
+//! results, summaries of compacted results, and the start and end of probing.
 //!
-//! Each row must receive its results in time order, which requires buffering in two cases:
+//! Each timeline must receive its results in time order, which requires buffering in two cases:
 //!
-//! - A summary precedes the individual results that compaction kept from the same period, so its
-//!   results are held back and interleaved with them.
+//! - A summary precedes the individual results that compaction kept from the same period, so the
+//!   results reconstructed from it are buffered and interleaved with them.
 //! - Older agents don't report whether a timeout was caused by the target or by their own network.
-//!   Such results are held back until later results settle the question.
+//!   Such results are buffered until later results reveal the cause.
 //!
 //! Records for unknown targets are dropped, so they use no memory.
 
@@ -23,7 +23,7 @@ use crate::model::stats::Spans;
 use crate::model::{Mono, Name, Sample, Wall, Want};
 use crate::probe::schedule::host_no;
 
-/// The maximum number of summaries buffered per target.
+/// The maximum number of summary records (compacted results) buffered per target.
 const BUFFERED_SUMMARIES_MAX: usize = 16;
 
 /// A callback for routed records. Its arguments are the agent-target pair, the time on the
@@ -41,13 +41,14 @@ pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
 /// The buffers for routing one agent's records.
 #[derive(Debug, Default)]
 pub struct RecordRouter {
-    /// The periods in which the agent had targets that test its uplink. During these periods, those
-    /// targets decide whether the uplink was down, and the agent's own diagnosis is ignored.
+    /// The periods in which the agent had targets that test its uplink. During these periods, the
+    /// uplink's state is derived from those targets, and the agent's own diagnosis is ignored.
     anchored: Spans,
     /// For each target, the results that were expanded from summary records and have not been
     /// emitted yet.
     summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
-    /// Unanswered probes from older agents, held back until their cause is known.
+    /// Probes from older agents that got no response. They are buffered until it is known whether
+    /// the target or the agent's network was at fault.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
 }
 
@@ -61,10 +62,10 @@ impl RecordRouter {
     /// Processes the agent's next record, and calls `emit` for each per-target record that is
     /// ready.
     ///
-    /// `manager_time` converts the agent's timestamps, `find` looks up an agent-target pair by the
-    /// target's name at a given time, and `host_of` returns a pair's [`host_id`]. Returns `true` if
-    /// the record marks a restart of the agent, in which case nothing was measured since the
-    /// previous record.
+    /// `manager_time` converts the agent's timestamps to the manager's clock. `find` looks up an
+    /// agent-target pair by the target's name at a given time, and `host_of` returns a pair's
+    /// [`host_id`]. Returns `true` if the record marks a restart of the agent, in which case
+    /// nothing was measured since the previous record.
     pub fn route<R: Copy>(
         &mut self,
         record: &Record,
@@ -93,8 +94,8 @@ impl RecordRouter {
                     if ends.into_iter().all(|at| find(&sums.target, at).is_none()) {
                         continue;
                     }
-                    // Derive the summary's start time from its end time. `manager_time` may clamp
-                    // the end to the present, and no result may be dated later than that.
+                    // Derive the summary's start time from its end time, so that no result is dated
+                    // in the future if `manager_time` clamps the end to the present.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));
                     self.buffer_summary(
                         &sums.target,
@@ -129,7 +130,7 @@ impl RecordRouter {
         self.catch_up_all(Wall(u64::MAX), &mut by_name(&find, emit));
     }
 
-    /// Converts a probe result into the input for its target's timeline.
+    /// Converts a probe result into a `RowRecord`, the input for its target's timeline.
     fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
         // If the agent has targets that test its uplink, record a normal failure even if the agent
         // blames its network. The failure is suppressed later if those targets were down too.
@@ -143,8 +144,8 @@ impl RecordRouter {
         }
     }
 
-    /// Buffers a result if the probe got no response and the agent did not diagnose its network.
-    /// Returns whether the result was buffered.
+    /// Buffers a result if the probe got no response and the agent did not report whether its
+    /// network worked. Returns whether the result was buffered.
     fn hold_back(
         &mut self,
         sample: &Sample,
@@ -162,7 +163,7 @@ impl RecordRouter {
         }
 
         let is_undiagnosed = sample.is_unresponsive() && sample.network.is_none() && host != 0;
-        // A result is also buffered if earlier results of its target are buffered, to preserve
+        // Also buffer the result if earlier results for the same target are buffered, to preserve
         // their order.
         let waits =
             (is_undiagnosed && !self.anchored.contains(at)) || self.unanswered.has_waiting(target);
@@ -207,8 +208,7 @@ impl RecordRouter {
         }
     }
 
-    /// Emits those of a target's buffered results that were expanded from summaries and are dated
-    /// before `end`.
+    /// Emits a target's buffered results from summary records, up to but excluding the time `end`.
     fn catch_up(&mut self, target: &Name, end: Wall, emit: &mut EmitByName<'_>) {
         let Some(waiting) = self.summaries.get_mut(target) else {
             return;
@@ -223,8 +223,8 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// For every target, emits the buffered results that were expanded from summaries and are dated
-    /// before `end`. Also emits all held-back probes that got no response, because no more evidence
+    /// Emits the buffered results from summary records for all targets, up to but excluding the
+    /// time `end`. Also emits all buffered probes that got no response, because no more evidence
     /// about their cause will arrive.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
@@ -251,8 +251,8 @@ fn by_name<R>(
     }
 }
 
-/// Returns the timeline input for one result that was expanded from a summary. Only probes that
-/// connected in under a second are ever summarized, so the connect time is capped accordingly.
+/// Returns the timeline input for one result that was reconstructed from a summary record. The
+/// connect time is capped just below one second, because slower connections are never summarized.
 fn summarized_result(us: u64) -> RowRecord {
     RowRecord::Result { answered_us: Some(us), packets: Some(Packets::Connected(us.min(999_999))) }
 }

@@ -33,7 +33,7 @@ pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
     Ok(bound)
 }
 
-/// Runs the handshake, and then hands the connection over to the agent's link.
+/// Runs the handshake, and then hands the connection over to the `Link` that manages the agent.
 fn handle_connection(
     core: &Arc<Core>,
     limiter: &Arc<ConnectionLimiter>,
@@ -45,7 +45,8 @@ fn handle_connection(
         return;
     };
     let local = stream.local_addr().unwrap_or(peer);
-    // The handshake fills in the agent's name and link. An invited agent has no link yet.
+    // These cells are filled in during the handshake. `link` stays empty for an agent that is
+    // joining with an invitation.
     let agent_name = OnceCell::new();
     let link = OnceCell::new();
     let answered = channel::accept_proven(
@@ -81,7 +82,7 @@ fn handle_connection(
             }
         }
         (Err(AcceptError::Failed(error)), None) => pass.log_failure(&error),
-        // This is reported only once, however often the agent retries.
+        // `report_failure` logs the error only once, no matter how often the agent retries.
         (Err(AcceptError::Failed(error) | AcceptError::Refused(error)), Some(name)) => {
             core.report_failure(format!("agent {name} asks to join: {error}"));
         }
@@ -89,7 +90,8 @@ fn handle_connection(
     }
 }
 
-/// Replaces an agent's invitation with a permanent key, which is the handshake's session secret.
+/// Replaces an agent's invitation with a permanent key. The handshake's session secret becomes that
+/// key.
 fn redeem_invitation(
     core: &Arc<Core>,
     name: &Name,
@@ -97,13 +99,15 @@ fn redeem_invitation(
     key: Option<&Key>,
     secret: [u8; 32],
 ) -> Result<()> {
-    // A machine that replaces an active agent keeps that agent's targets.
+    // Restrict private targets only if the agent is new. A machine that replaces an active agent
+    // takes over all of its targets.
     if core.link_named(name).is_none() {
         core.pin_private_targets(name, origin)?;
     }
     let data = core.data();
     core.change_keys(|| {
-        // Another connection may have used the invitation since this handshake began.
+        // Check the invitation again, because another connection may have used it since this
+        // handshake began.
         if key.and_then(|key| invitations::find(data, name, key.id(), clock::wall())).is_none() {
             return Err(Error::new("its invitation is not valid"));
         }
@@ -119,7 +123,7 @@ fn find_invitation(core: &Core, name: &Name, open: &Open) -> Option<Key> {
     invitations::find(core.data(), name, open.key?, clock::wall())
 }
 
-/// Returns the named agent's link and key, or the reason for refusing the connection.
+/// Returns the named agent's `Link` and key, or the reason for refusing the connection.
 fn find_link(
     core: &Core,
     name: &Name,

@@ -38,12 +38,13 @@ impl Core {
 
         let fleet = self.fleet();
         let silences = self.silences();
-        // The threads started below read the fleet, so it has to be set first.
+        // Configure the agents only now, because the threads that are started from here on read the
+        // fleet that was set above.
         for (name, link) in &links {
             link.set_targets(self.configuration_of(&fleet, name));
         }
-        // Start the exports before the alert receivers, which would otherwise report a new export
-        // as removed.
+        // Start the exports first, because the alert receivers would otherwise report a newly
+        // configured export as removed.
         let exports = self.exports.set_rules(self, &fleet.export);
         let alerts = self.receivers.set_rules(self, &fleet);
         for outcome in [alerts, exports] {
@@ -80,7 +81,7 @@ impl Core {
                     links.insert(agent.name.clone(), link);
                 }
                 Err(error) => {
-                    // Stop the links that were started for this fleet.
+                    // On failure, stop the connection handlers that this call has already started.
                     for link in links_not_in(&links, &known) {
                         link.stop();
                     }
@@ -91,8 +92,8 @@ impl Core {
         Ok(links)
     }
 
-    /// Returns the `existing` link if the agent's address and key file are unchanged, and otherwise
-    /// starts a new one.
+    /// Returns the `existing` connection handler if the agent's address and key file are unchanged,
+    /// and otherwise starts a new one.
     fn link_for(
         self: &Arc<Core>,
         fleet: &Fleet,
@@ -115,11 +116,12 @@ impl Core {
         Link::start(self, name.clone(), agent.contact.clone(), key_file, saved)
     }
 
-    /// Installs the new links, and stops those that are no longer needed.
+    /// Installs the new agent connection handlers, and stops those that are no longer needed.
     fn replace_links(&self, fleet: &Fleet, links: &Links) {
         let before = std::mem::replace(&mut *lock(&self.links), links.clone());
         for link in links_not_in(&before, links) {
-            // If another link dials the same address, the agent was only renamed.
+            // Treat the agent as renamed rather than removed if the new fleet has an agent at the
+            // same address.
             let is_renamed = link.contact != Contact::DialsIn
                 && links.values().any(|other| other.contact == link.contact);
             if is_renamed || links.contains_key(&link.name) { link.stop() } else { link.leave() }
@@ -152,7 +154,8 @@ impl Core {
         self.board().set_replay_start(agent, since);
         for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
             let clocks = Clocks::new(&state, *id);
-            // Take the lock separately for each record, because this may read an hour of history.
+            // Lock the shared state separately for each record, so that replaying up to an hour of
+            // history doesn't block other threads.
             replay::replay(dir, &clocks, since, |epoch, record| {
                 self.board().replay_record(
                     agent,
@@ -220,8 +223,8 @@ impl Core {
             return;
         };
         let stamp = files::stamp(&path);
-        // Reload if the system clock was set backwards or forwards past the recorded time of an
-        // edit, so that the edit's time is corrected.
+        // Reload if a step of the system clock, in either direction, has made the recorded time of
+        // a fleet edit wrong. Reloading corrects that time.
         let is_misdated = self.fleet().catalogue.is_misdated(self.now());
         if stamp == before && error.is_none() && !is_misdated {
             return;

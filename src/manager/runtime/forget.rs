@@ -23,13 +23,14 @@ impl Core {
             || (pattern.is_group() && catalogue.matches_any(from_ref(pattern)))
     }
 
-    /// Permanently hides the data of the removed targets that `patterns` match, and all data that
+    /// Permanently hides the data of the removed targets that match `patterns`, and all data that
     /// was recorded while a target was in a matching group. `names` lists the agents, groups and
-    /// receivers that were removed along with them.
+    /// receivers that were removed along with those targets.
     ///
     /// # Errors
     ///
-    /// Fails without hiding anything if the catalogue can't be saved.
+    /// Fails without hiding anything if the catalogue (the history of fleet changes) can't be
+    /// saved.
     pub fn forget(self: &Arc<Core>, patterns: &[Pattern], names: &[Name]) -> Result<()> {
         let mut file = lock(&self.file);
         let mut fleet = Fleet::clone(&self.fleet());

@@ -1,5 +1,5 @@
-//! The manager's handling of heartbeats: it issues their URLs, and forwards the requests that
-//! arrive at its `--http` address to its built-in agent.
+//! The manager's handling of heartbeat checks. The manager issues their URLs, and forwards the
+//! check-ins that arrive at its `--http` address to its built-in agent.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -18,11 +18,11 @@ use crate::net::listen;
 use crate::sys::clock;
 use crate::sys::environment;
 
-/// How long a heartbeat request waits for the built-in agent to start or to apply a new
+/// How long a check-in request waits for the built-in agent to start or to apply a new
 /// configuration.
 const CONFIGURED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The secrets in the URLs of the current fleet's heartbeat targets.
+/// The secrets in the check-in URLs of the current fleet's heartbeat checks.
 pub(super) struct CurrentSecrets {
     secrets: HeartbeatSecrets,
     is_saved: bool,
@@ -35,7 +35,7 @@ impl CurrentSecrets {
 }
 
 impl Core {
-    /// Assigns a URL secret to each heartbeat target in `fleet`, and revokes the secrets of all
+    /// Assigns a URL secret to each heartbeat check in `fleet`, and revokes the secrets of all
     /// other targets.
     pub(super) fn assign_heartbeat_secrets(&self, fleet: &Fleet) {
         let mut current = lock(&self.heartbeat_secrets);
@@ -48,12 +48,14 @@ impl Core {
     }
 
     fn generate_heartbeat_secret(&self) -> String {
-        // The secret is derived with the manager's private key, so the input only has to be unique.
+        // The input only has to be unique, not unpredictable, because the secret is derived from it
+        // with the manager's private key.
         let unique = format!("heartbeat {} {}", self.now().0, clock::random());
         format_secret(&self.identity.derive(&unique))
     }
 
-    /// Saves the secrets if they have changed. A failure is retried in the next housekeeping round.
+    /// Saves the secrets of the check-in URLs if they have changed. If that fails, it is retried in
+    /// the next housekeeping round.
     pub(super) fn save_heartbeat_secrets(&self) {
         let mut current = lock(&self.heartbeat_secrets);
         if current.is_saved {
@@ -65,18 +67,18 @@ impl Core {
         }
     }
 
-    /// Returns the targets in an agent's configuration, including the hashed secrets of its
-    /// heartbeats.
+    /// Returns the targets to send to an agent. Heartbeat checks include the hashes of their URL
+    /// secrets.
     pub(super) fn configuration_of(&self, fleet: &Fleet, agent: &Name) -> Vec<Target> {
         let mut targets = fleet.targets_to_send(agent, &environment::variable);
         lock(&self.heartbeat_secrets).secrets.add_hashes(&mut targets);
         targets
     }
 
-    /// Handles an HTTP request to a heartbeat URL.
+    /// Handles a job's check-in, which is an HTTP request to the URL of a heartbeat check.
     pub(crate) fn answer_heartbeat(&self, request: &Request) -> Reply {
-        // A job may send its heartbeat right after the manager starts or the target is added,
-        // before the agent has received the heartbeat's secret.
+        // Wait until the built-in agent has its configuration, because a job may check in right
+        // after the manager starts or the target is added.
         if let Some(link) = self.link_named(&FleetAgent::built_in().name) {
             link.wait_until_configured(clock::mono().after(CONFIGURED_WITHIN));
         }
@@ -86,8 +88,8 @@ impl Core {
         }
     }
 
-    /// Returns a line with a heartbeat's URL, or with the reason why it has none. Returns `None` if
-    /// the fleet has no such heartbeat.
+    /// Returns a message that gives a heartbeat check's URL, or explains why it has none. Returns
+    /// `None` if the fleet has no such check.
     pub(crate) fn describe_heartbeat_url(&self, name: &Name) -> Option<String> {
         let secret = lock(&self.heartbeat_secrets).secrets.get(name)?.to_string();
         let fleet = self.fleet();
@@ -114,11 +116,11 @@ impl Core {
     }
 }
 
-/// The process that receives a heartbeat's requests, with its `--http` address if it has one.
+/// The process that receives a job's check-ins, with its `--http` address if it has one.
 enum Receiver {
     Manager(Option<SocketAddr>),
     Agent(Name, Option<SocketAddr>),
-    /// An agent whose release does not support heartbeats.
+    /// An agent whose version is too old to support heartbeat checks.
     OlderAgent(Name),
     /// An agent that has not connected since the manager started, so it is unknown whether it
     /// serves HTTP.

@@ -1,5 +1,5 @@
-//! The core of a running manager, which starts the worker threads and owns the agent links. The
-//! menu, `watch` and `serve` all use it.
+//! The core of a running manager, which starts the worker threads and owns the connections to
+//! agents. The interactive menu and the `watch` and `serve` commands all use it.
 
 pub mod accept_agents;
 mod apply_fleet;
@@ -35,9 +35,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
-/// Number of housekeeping rounds between two runs of the cleanup that deletes old history. Agent
-/// state is saved at the same interval, because saving it more often would account for half of all
-/// disk writes.
+/// How often to delete old history, in housekeeping rounds. Agent state is saved at the same
+/// interval, because saving it more often would account for half of all disk writes.
 const RETAIN_ROUNDS: u64 = 60;
 
 /// The state of the file from which the current fleet was loaded.
@@ -49,7 +48,7 @@ struct FleetFile {
     error: Option<Error>,
     /// The contents of the loaded file. Cleared once a copy has been saved for the next start.
     unsaved: Option<Vec<u8>>,
-    /// The version of the catalogue that was last saved to the data directory.
+    /// The catalogue (the history of fleet changes) as it was last saved to the data directory.
     saved_catalogue: Option<Arc<Catalogue>>,
 }
 
@@ -173,8 +172,9 @@ impl Core {
         Ok(())
     }
 
-    /// Saves the catalogue and a copy of the loaded fleet file for the next start. A failure, such as
-    /// a full disk, is retried in the next housekeeping round.
+    /// Saves the catalogue (the history of fleet changes) and a copy of the loaded fleet file for
+    /// the next start. If that fails, for example on a full disk, it is retried in the next
+    /// housekeeping round.
     fn save_fleet_copy(&self) {
         if let Err(error) = self.save_unsaved(&mut lock(&self.file)) {
             self.report_failure(error.to_string());
@@ -183,8 +183,8 @@ impl Core {
 
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // Save the catalogue first. Until it is saved, migrating from an earlier release still
-        // needs the previous copy of the fleet file.
+        // Save the catalogue before overwriting the copy of the fleet file. After an upgrade from a
+        // release without a catalogue, the old copy is needed to create one.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;
@@ -212,8 +212,8 @@ impl Core {
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // Save in the first round too. After a reboot, a host without a real-time clock then knows
-        // that the current time is no earlier than this save.
+        // Also save in the first round after startup. On a host without a real-time clock, the
+        // saved timestamp gives a lower bound for the time after a reboot.
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
@@ -229,8 +229,8 @@ impl Core {
         }
     }
 
-    /// Makes every receiver save its messages and deliver them with `send`. Returns when the next
-    /// delivery is due.
+    /// Makes every alert receiver save its pending messages and deliver them with `send`. Returns
+    /// when the next delivery is due.
     #[cfg(test)]
     pub(super) fn deliver_all(
         &self,
@@ -239,8 +239,8 @@ impl Core {
         self.receivers.turn_all(self, send)
     }
 
-    /// Returns a copy of the list of links, so that callers don't hold its lock while they wait for
-    /// a link.
+    /// Returns a copy of the list of agent connections, so that callers can block on one without
+    /// holding the list's lock.
     pub(super) fn all_links(&self) -> Vec<Arc<Link>> {
         lock(&self.links).values().cloned().collect()
     }
@@ -250,7 +250,8 @@ impl Core {
         self.all_links().iter().map(|link| (link.name.clone(), link.site_context(now))).collect()
     }
 
-    /// Returns the size on disk, in bytes, of each open history.
+    /// Returns the size on disk, in bytes, of each agent's history. Histories that are not open are
+    /// omitted.
     pub fn history_bytes(&self) -> Vec<(Name, u64)> {
         let mut sizes = Vec::new();
         for link in self.all_links() {
@@ -282,8 +283,8 @@ impl Core {
     }
 
     /// Runs the evaluation thread, which updates the targets' states when results arrive, and at
-    /// least once a second. It never waits for the disk or a receiver while it holds the lock on
-    /// those states.
+    /// least once a second. The thread never blocks on the disk or on an alert receiver while those
+    /// states are locked.
     fn evaluation_loop(self: Arc<Core>) {
         let mut rounds = Rounds::default();
         loop {
@@ -320,8 +321,8 @@ impl Core {
         }
     }
 
-    /// Tracks the system clock, so that the manager's own time doesn't jump when the clock is set.
-    /// If a change is accepted, all timestamps in memory are shifted to match.
+    /// Checks for steps of the system clock. The manager's own time follows a step only once it is
+    /// accepted as genuine, and all timestamps in memory are then shifted to match.
     fn watch_clock(&self) {
         let change = lock(&self.time).update(read_clocks());
         if let Some(ClockChange::Set(by_ms)) = change {

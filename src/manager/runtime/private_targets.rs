@@ -1,7 +1,8 @@
-//! Prevents an agent that joins from another network from probing the fleet's private targets.
+//! Prevents an agent that joins from another network from probing the fleet's targets that have
+//! private addresses.
 //!
-//! At 192.168.1.1, for example, such an agent would reach its own router, and its results would
-//! outvote a real failure.
+//! At 192.168.1.1, for example, such an agent would reach its own router, and its successes could
+//! mask a real failure.
 
 use std::sync::Arc;
 
@@ -18,14 +19,14 @@ use crate::model::config::KeyRule;
 const NAMED_MAX: usize = 10;
 
 impl Core {
-    /// If the new `agent` is in another network, keeps it from probing private and loopback
-    /// addresses. Each such target that is up is restricted ("pinned") to the agents that already
-    /// reach it. Call this before the agent becomes active.
+    /// Prevents a new `agent` in another network from probing private and loopback addresses. Each
+    /// target that has such an address and is up is restricted ("pinned") to the agents that
+    /// already reach it. Call this before the agent becomes active.
     ///
     /// # Errors
     ///
-    /// Fails if the pins are needed but can't take effect. The details are logged rather than
-    /// returned, because they must not reveal other sites to the new agent.
+    /// Fails if targets must be pinned but the change can't be saved or loaded. The details are
+    /// logged rather than returned, because they could reveal other sites to the new agent.
     pub(super) fn pin_private_targets(
         self: &Arc<Core>,
         agent: &Name,
@@ -70,9 +71,9 @@ impl Core {
         Ok(())
     }
 
-    /// Returns a warning for each private address that is probed from different networks. Adds
-    /// another warning if some restrictions of targets to agents are saved only in the data
-    /// directory, not in the fleet file.
+    /// Returns a warning for each private address that is probed from different networks. Also
+    /// warns if any target's list of agents is saved only in the data directory, and not in the
+    /// fleet file.
     pub(crate) fn private_address_warnings(&self) -> Vec<String> {
         let fleet = self.fleet();
         let ambiguous = self.board().ambiguous_targets();

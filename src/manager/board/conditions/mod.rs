@@ -1,8 +1,7 @@
-//! The view of the board that alert receivers use: the condition of each target, certificate and
-//! agent.
+//! Gives alert receivers read access to the condition of each target, certificate and agent.
 //!
-//! A target's condition here is the one last announced, so it does not change while an outage is
-//! held back or the target is unreachable.
+//! A target's condition is the one last announced. It therefore does not change while the
+//! announcement of an outage is delayed, or while one of the target's dependencies is down.
 
 use super::announce::SubjectIndex;
 use super::live_row::latest_result;
@@ -14,7 +13,7 @@ use crate::model::alert::{AgentView, AlertEvent, Change, Subject};
 use crate::model::config::{Catalogue, Selection};
 use crate::model::{Name, Wall};
 
-/// The information that alert receivers need from the board. Tests provide a fake implementation.
+/// The monitoring state that alert receivers can query. Tests provide a fake implementation.
 pub trait AlertSource {
     /// Returns the current condition of a subject, such as a target or an agent, or `None` while it
     /// is muted or unknown.
@@ -31,15 +30,16 @@ pub trait AlertSource {
     fn last_outage_no(&self) -> u64;
     /// Returns the fleet's catalogue, which includes the former names of targets.
     fn catalogue(&self) -> &Catalogue;
-    /// Builds the alert event for a change, with its description and each agent's view.
+    /// Builds the alert event for a change, including a description and the target's status as seen
+    /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns the reason why each stale or unknown target can't be checked, even if it is too
-    /// early to report it. Muted targets are omitted.
+    /// Returns the reason why each stale or unknown target can't be checked, including targets that
+    /// are still in their grace period. Muted targets are omitted.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target can currently be checked, and since when.
     fn visibility(&self, target: &Name) -> Visibility;
-    /// Returns the details of an agent's problems that may be shown to a receiver that covers only
-    /// the targets in `selection`.
+    /// Returns an agent's problems, filtered for a receiver that may see only the targets in
+    /// `selection`.
     fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
         VisibleTrouble::All
     }
@@ -183,8 +183,9 @@ impl AlertSource for BoardView<'_> {
 }
 
 impl Board {
-    /// Records the arrival of a result that shows whether a target is up or down. `row` is `None`
-    /// if the result is part of a backlog or matches none of the agent's targets.
+    /// Records the arrival of a result that shows whether a target is up or down. `row` is the
+    /// result's agent-target pair, or `None` if the result is part of a backlog or its target is
+    /// unknown.
     pub(super) fn record_usable_result(&mut self, row: Option<RowNo>, now: Wall) {
         let (_, mut shortest_interval) = self.last_usable_result;
         if let Some(row) = row {
@@ -198,7 +199,7 @@ impl Board {
         self.last_usable_result = (now, shortest_interval);
     }
 
-    /// Returns whether usable results are still arriving at the expected rate.
+    /// Returns whether conclusive probe results are still arriving at the expected rate.
     fn is_receiving_results(&self, now: Wall) -> bool {
         let (last_result_at, shortest_interval) = self.last_usable_result;
         now.since(last_result_at) < stale_after(shortest_interval)
@@ -231,8 +232,8 @@ impl Board {
         })
     }
 
-    /// Returns the last announced condition, or `None` if the subject is muted or the condition
-    /// can't be confirmed, as after a restart.
+    /// Returns a subject's last announced condition. Returns `None` if the subject is muted, or if
+    /// no current results confirm the condition, as is the case right after a restart.
     fn fact(&self, what: SubjectIndex) -> Option<TimedCondition> {
         if what.target().is_some_and(|target| self.targets[target].muted.is_some()) {
             return None;
@@ -251,8 +252,9 @@ impl Board {
 
     /// Returns an agent's last announced condition, or `None` if it is muted or can't be confirmed.
     ///
-    /// If the agent has anchors (targets that test its uplink), the uplink's state is unknown until
-    /// the agent reports on one. An uplink outage is also withheld while all anchors are muted.
+    /// If targets are configured to test the agent's uplink, the uplink's state is unknown until
+    /// the agent reports on one of them. An uplink outage is also hidden while all of those targets
+    /// are muted.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {

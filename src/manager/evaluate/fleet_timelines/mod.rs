@@ -1,14 +1,14 @@
-//! Maintains the timelines of all targets in a fleet, given the measured timelines of their rows.
+//! Maintains the timelines of all targets in a fleet, given the timelines that each agent measured.
 //!
-//! A target is evaluated in two steps. First, the failures in each of its rows are
+//! A target is evaluated in two steps. First, each agent's failures are
 //! [suppressed](super::suppression) wherever the agent's uplink or one of the target's dependencies
-//! was down. Then the rows are combined by [quorum](super::quorum). An agent's uplink is down while
-//! all of its *anchors* are down. Anchors are targets that the fleet file marks as always expected
-//! to respond.
+//! was down. Then the per-agent timelines are combined by [quorum](super::quorum). An agent's
+//! uplink is down while all of its *anchors* are down. Anchors are targets that the fleet file
+//! marks as always expected to respond.
 //!
-//! Evaluation is incremental. Changing a row marks its target dirty, and a target whose timeline
-//! changes marks its dependents dirty. Dirty targets are processed in dependency order, so each is
-//! evaluated at most once per update.
+//! Evaluation is incremental. Changing a per-agent timeline marks its target dirty, and a target
+//! whose timeline changes marks its dependents dirty. Dirty targets are processed in dependency
+//! order, so each is evaluated at most once per update.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,8 +27,8 @@ use crate::model::{DownWhen, Rules, Versioned, Wall};
 pub struct FleetTimelines {
     /// The timeline of each agent-target pair, as the agent measured it.
     pub measured: Vec<Timeline>,
-    /// For each agent-target pair, the timeline without the failures that an uplink or dependency
-    /// outage explains, or `None` if there are no such failures. Boxed because it is rarely set.
+    /// For each agent-target pair, the timeline with failures masked during uplink or dependency
+    /// outages, or `None` if nothing is masked. Boxed because it is rarely set.
     suppressed: Vec<Option<Box<Timeline>>>,
     /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,
@@ -65,8 +65,8 @@ impl FleetTimelines {
         }
     }
 
-    /// Returns one agent's timeline for a target, without the failures that an uplink or dependency
-    /// outage explains.
+    /// Returns one agent's timeline for a target, with failures masked during uplink or dependency
+    /// outages.
     pub fn row(&self, row: RowNo) -> &Timeline {
         self.suppressed[row].as_deref().unwrap_or(&self.measured[row])
     }
@@ -81,8 +81,8 @@ impl FleetTimelines {
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Adds two lists of periods to a site's `context`: when `agent` had targets that test its
-    /// uplink, and when all of those targets were down.
+    /// Stores two lists of periods in `context`: those in which `agent` had targets that test its
+    /// uplink, and those in which all of these targets were down.
     pub(crate) fn add_anchors(
         &self,
         plan: &FleetLayout,
@@ -163,17 +163,17 @@ impl FleetTimelines {
         outages
     }
 
-    /// Returns the outages of `parent` during `era`, which is the period in which another target
-    /// depended on `parent`.
+    /// Returns the outages of `parent` during `era`, the period in which it was configured as a
+    /// dependency.
     fn parent_outages(&self, plan: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
         let rules = &plan.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
     }
 
-    /// Recomputes which of `agent`'s failures for a target are explained by outages of its uplink
-    /// or of the target's `parents`. Returns when this must be recomputed even if no new results
-    /// arrive.
+    /// Recomputes which of `agent`'s failed probes of a target are masked by outages of the agent's
+    /// uplink or of the target's dependencies (`parents`). Returns the time at which this must be
+    /// repeated even if no new results arrive.
     fn suppress(
         &mut self,
         row: RowNo,
@@ -216,8 +216,8 @@ pub fn take_due<N: Ord + Default>(
 /// Combines a target's per-agent timelines by quorum. An agent counts only while it is scheduled to
 /// probe the target.
 pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
-    // The target's state can change only when the rules change, or when one agent's state or
-    // schedule for the target changes.
+    // Collect the times at which the target's state may change: whenever the rules change, or an
+    // agent's state or schedule for the target changes.
     let mut times: Vec<Wall> = Vec::new();
     for row in rows {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
@@ -240,9 +240,9 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
     Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
-/// Returns the timeline of an uplink, which is down only while all of its anchors (targets that
-/// should always respond) are down. An anchor without results may still be reachable, so it does
-/// not count as down.
+/// Combines the timelines of the targets that test an uplink (`anchors`). The uplink is down only
+/// while all of them are down. A target without results may still be reachable, so it does not
+/// count as down.
 fn uplink_timeline(anchors: &[&Timeline]) -> Timeline {
     let down_when = DownWhen::AtLeast(anchors.len() as u32);
     combine_rows(&Versioned::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)

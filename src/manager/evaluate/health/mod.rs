@@ -48,12 +48,12 @@ impl State {
     }
 }
 
-/// A run of consecutive, identical results.
+/// A series of consecutive, identical probe results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Streak {
     /// The latency in microseconds, or `None` for failures.
     pub answered_us: Option<u64>,
-    /// The evidence about packet loss, if there is any.
+    /// What the probes reveal about packet loss, if anything.
     pub packets: Option<Packets>,
     /// The number of results, at least 1.
     pub count: u32,
@@ -68,7 +68,7 @@ pub struct Health {
     pub decided: Option<(State, Wall)>,
     /// The recent results that can still contribute to a state change, oldest first.
     recent: VecDeque<(State, Wall)>,
-    /// The packet loss estimate. Unlike `recent`, it is kept across state changes.
+    /// The packet loss estimate, which is kept across state changes.
     pub loss: Loss,
 }
 
@@ -93,7 +93,7 @@ impl Health {
         };
 
         let lookback = rules.down_after.max(rules.up_after) as usize;
-        // No rule considers more than `RESULTS_MAX` results.
+        // Cap the number of iterations, because no rule considers more than `RESULTS_MAX` results.
         for _ in 0..streak.count.min(RESULTS_MAX) {
             self.recent.push_back((state, streak.since));
         }
@@ -124,8 +124,8 @@ impl Health {
         since.map(|since| (newest, since))
     }
 
-    /// Returns the start of the trailing run of results that satisfy `matches`, if the run has at
-    /// least `min_len` results.
+    /// Returns when the most recent unbroken series of results that satisfy `matches` began, or
+    /// `None` if the series has fewer than `min_len` results.
     fn run_start(&self, min_len: u32, matches: impl Fn(State) -> bool) -> Option<Wall> {
         let run = self.recent.iter().rev().take_while(|(state, _)| matches(*state));
         if run.clone().count() < min_len as usize {

@@ -74,15 +74,15 @@ pub struct FleetLayout {
 pub struct TargetLayout {
     pub group: Option<Name>,
     rows: Range<usize>,
-    /// The host identifier from [`host_id`].
+    /// An identifier for the target's host, as returned by [`host_id`].
     pub host: u64,
-    /// Whether the target is a heartbeat. An uplink outage does not suppress the failures of a
-    /// heartbeat.
+    /// Whether the target is a heartbeat check. An uplink outage does not suppress the failures of
+    /// such a target.
     pub(crate) is_heartbeat: bool,
     pub rules: Versioned<Rules>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
-    /// The targets that have this one among their `parents`.
+    /// The targets that depend on this one, or did so in the past.
     pub children: Vec<TargetNo>,
     /// The target's position in [`FleetLayout::order`].
     pub rank: usize,
@@ -118,8 +118,8 @@ impl FleetLayout {
         plan
     }
 
-    /// Adds an agent to `target`, which must be either the last target added or a new one. Uses the
-    /// group and host that the target had at time `at`.
+    /// Records that an agent probes `target`, which must be either the most recently added target
+    /// or a new one. The target's group and host are taken as of time `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.label) {
@@ -228,7 +228,8 @@ fn topological_order(targets: &[TargetLayout]) -> Vec<TargetNo> {
     let mut order = Vec::new();
     let mut is_listed = vec![false; targets.len()];
     for target in TargetNo::all(targets) {
-        // Depth-first search with an explicit stack, because a chain can be too long for recursion.
+        // Use depth-first search with an explicit stack, because a dependency chain can be too long
+        // for recursion.
         let mut stack = vec![target];
         while let Some(&top) = stack.last() {
             let unlisted = targets[top.0].parents.iter().find(|(parent, _)| !is_listed[*parent]);

@@ -40,8 +40,8 @@ pub enum RowRecord {
     Result { answered_us: Option<u64>, packets: Option<Packets> },
     /// The agent could not determine whether the target is up.
     Unknown,
-    /// Probing started, with the given `interval` between probes. `resumed` means that the agent
-    /// has restarted and was already probing the target before.
+    /// Probing started, with the given `interval` between probes. `resumed` is true if the agent is
+    /// continuing to probe the target after a restart.
     Began { interval: Duration, resumed: bool },
     /// The agent stopped probing the target.
     Ended,
@@ -58,14 +58,15 @@ pub struct RowTimeline {
     health: Health,
     /// The start time of the latest probe.
     pub last: Option<Wall>,
-    /// The state changes, including the last one before the window. The list is shared
+    /// The state changes, including the last one before the start of `window`. The list is shared
     /// copy-on-write with the [`Timeline`]s built from it.
     changes: Arc<Vec<StateChange>>,
     /// When the current period of scheduled probing began, or `None` if probing is not scheduled.
     scheduled_from: Option<Wall>,
-    /// The past periods in which probing was scheduled, clipped to the window.
+    /// The past periods in which probing was scheduled, clipped to the period that the timeline
+    /// covers.
     scheduled: Vec<Span>,
-    /// A dirty flag, set on every change and cleared by the owner.
+    /// A dirty flag, which is set on every change and cleared once the timeline has been evaluated.
     pub changed: bool,
 }
 
@@ -76,8 +77,8 @@ pub fn stale_after(interval: Duration) -> Duration {
 }
 
 impl RowTimeline {
-    /// Creates an empty timeline. `from` is the time from which probing is scheduled, or `None` if
-    /// it is not scheduled.
+    /// Creates an empty timeline. Probing is scheduled starting at `from`, or not at all if `from`
+    /// is `None`.
     pub fn new(window: Span, rules: Versioned<Rules>, from: Option<Wall>) -> RowTimeline {
         RowTimeline {
             window,
@@ -106,8 +107,8 @@ impl RowTimeline {
         self.open_schedule(streak.since);
         let is_success = streak.answered_us.is_some();
         if self.last.is_some_and(|last| at < last) {
-            // The clock was set back. Ignore a time before the window, so that one wildly wrong
-            // timestamp can't erase the whole timeline.
+            // The clock was set back. Ignore a result that predates the whole timeline, so that one
+            // wildly wrong timestamp can't erase it.
             if at < self.window.from {
                 return;
             }
@@ -117,7 +118,8 @@ impl RowTimeline {
         self.mark_stale_if_overdue(streak.since);
         let was_up = self.decided().and_then(|(state, _)| state.is_responding()) == Some(true);
         if self.is_stale() && was_up && !is_success {
-            // Successes from before the gap don't show that the target is still up.
+            // Reset the state, because successes from before a gap in the results don't show that
+            // the target is still up.
             self.health.decided = None;
         }
 
@@ -136,8 +138,8 @@ impl RowTimeline {
         self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
     }
 
-    /// Discards the state changes after `at`. The state at that time is kept only if it agrees with
-    /// the next result, whose outcome is `is_success`.
+    /// Discards the state changes after `at`. The state at that time is kept only if it is
+    /// consistent with `is_success`, the outcome of the next probe.
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);
@@ -158,8 +160,8 @@ impl RowTimeline {
 
     /// Records that the target is probed every `interval`, starting at `at`.
     ///
-    /// If probing is `resumed` after a restart, or only the target's settings or name have changed,
-    /// the state carries over as it would between any two results.
+    /// The target keeps its state if probing is `resumed` after a restart, or if only its settings
+    /// or name have changed, unless the last result has become stale.
     pub fn start_probing(&mut self, at: Wall, interval: Duration, resumed: bool) {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN
@@ -172,7 +174,8 @@ impl RowTimeline {
         } else {
             self.mark_stale(at);
             if self.is_overdue(at) {
-                // The target was out of the fleet for a while, so its old results no longer count.
+                // Discard the target's old results, because it was absent from the fleet for a
+                // while.
                 self.health = Health::default();
             }
         }
@@ -216,7 +219,8 @@ impl RowTimeline {
         }
     }
 
-    /// Records that no result arrived before `at`, and marks the gap stale if it is too long.
+    /// Marks the time between the last result and `at` as stale if the next result is overdue by
+    /// then.
     pub fn mark_stale_if_overdue(&mut self, at: Wall) {
         if self.is_overdue(at) {
             self.mark_stale(at);
@@ -227,10 +231,10 @@ impl RowTimeline {
         self.last.is_some_and(|last| at.since(last) > stale_after(self.interval))
     }
 
-    /// Restores `state`, which began at `since` and was saved before a restart.
+    /// Restores a `state` that began at `since` and was saved before a restart.
     ///
-    /// An empty timeline starts in that state. A timeline that already starts in it is extended
-    /// back to `since`. Any other timeline is left unchanged.
+    /// If the timeline is empty, it now starts with `state`. If it already starts with `state`, it
+    /// is extended back to `since`. Otherwise it is left unchanged.
     pub fn restore(&mut self, state: State, since: Wall) {
         self.changed = true;
         let changes = Arc::make_mut(&mut self.changes);
@@ -252,14 +256,15 @@ impl RowTimeline {
         }
     }
 
-    /// Moves the start of the window and of the current scheduled period to `since`.
+    /// Sets both the start of the timeline and the start of scheduled probing to `since`.
     pub fn set_start(&mut self, since: Wall) {
         self.window.from = since;
         self.interval = self.rules.at(since).interval;
         self.scheduled_from = Some(since);
     }
 
-    /// Drops all but the newest `limit` state changes and scheduled periods.
+    /// Keeps only the newest `limit` state changes, and the newest `limit` periods of scheduled
+    /// probing.
     pub fn keep_latest(&mut self, limit: usize) {
         self.scheduled.drain(..self.scheduled.len().saturating_sub(limit));
         let surplus = self.changes.len().saturating_sub(limit);
@@ -278,7 +283,7 @@ impl RowTimeline {
         &self.health.loss
     }
 
-    /// Shifts all timestamps at or after `since` by `by_ms`, after the clock was stepped.
+    /// Shifts all timestamps at or after `since` by `by_ms`, to compensate for a clock step.
     pub fn move_times(&mut self, since: Wall, by_ms: i64) {
         let shift = |at: &mut Wall| {
             if *at >= since {
@@ -304,19 +309,20 @@ impl RowTimeline {
         self.changed = true;
     }
 
-    /// Returns the time at which the next result is due.
+    /// Returns the time until which the last result is current, which is when the next one is due.
     pub fn valid_until(&self) -> Wall {
         let last = self.last.max(self.scheduled_from).unwrap_or_default();
         last.after(self.interval)
     }
 
-    /// Returns the finished timeline. An open scheduled period extends to the end of the window.
+    /// Returns the finished timeline. If probing is still scheduled, it is assumed to continue
+    /// until the timeline ends.
     pub fn finish(mut self) -> Timeline {
         self.close_schedule(self.window.until);
         Timeline { changes: self.changes, scheduled: self.scheduled }
     }
 
-    /// Rewrites the timeline from `from` onwards to `state`, keeping stale periods as they are.
+    /// Changes the state to `state` from the time `from` onwards, except in stale periods.
     fn backdate(&mut self, from: Wall, state: State) {
         let first = self.changes.partition_point(|(at, _)| *at < from);
         let later = Arc::make_mut(&mut self.changes).split_off(first);
@@ -329,10 +335,10 @@ impl RowTimeline {
         }
     }
 
-    /// Appends a state change, keeping the changes ordered and free of repeats.
+    /// Appends a state change, keeping the list sorted and free of consecutive duplicates.
     ///
-    /// A change at or before the time of the latest one replaces it. Changes after the window are
-    /// ignored.
+    /// If `at` is not later than the latest change, that change is replaced. Changes after the end
+    /// of `window` are ignored.
     fn push_change(&mut self, at: Wall, state: State) {
         let latest = self.changes.last().copied();
         if at >= self.window.until || latest.is_some_and(|(_, same)| same == state) {

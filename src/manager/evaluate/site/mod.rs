@@ -1,4 +1,4 @@
-//! The timeline of a site: when its line, its LAN, its host or its agent was down.
+//! The timeline of a site: when its internet connection (*line*), LAN, host or agent was down.
 //!
 //! A site is the location of one agent. Its outages come from these sources:
 //!
@@ -7,10 +7,10 @@
 //! | a gap between two runs of the agent, and a new boot ID | `host` |
 //! | a gap between two runs, and the same boot ID | `agent` |
 //! | the agent recorded that its LAN or line was down | `lan`, `line` |
-//! | all of the agent's anchors were down | `line` |
+//! | all targets that test the agent's uplink were down | `line` |
 //! | a gap on a system without boot IDs, or a pause within a run | `unknown` |
 //! | the agent blamed its network for failures, but recorded no evidence | `unknown` |
-//! | the agent is disconnected, or was and could not tell whether its line worked | `unknown` |
+//! | the agent is disconnected, or was disconnected and could not test its line | `unknown` |
 //!
 //! A disconnection alone is not an outage once the agent has delivered its records, because the
 //! manager may have been the one that was unreachable. Where outages overlap, the cause that is
@@ -28,13 +28,13 @@ use crate::model::{PathEvidence, Wall};
 
 pub(crate) use records::SiteRecords;
 
-/// The end of an outage that is still in progress.
+/// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
-/// The minimum length at which a disconnection or a pause counts as an outage without further
-/// evidence. An outage shorter than this is merged into a longer one that it directly adjoins.
+/// The minimum duration for a disconnection or a pause to count as an outage without further
+/// evidence. Shorter outages are merged into an adjacent longer one.
 pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
-/// The minimum gap between two runs of an agent that counts as an outage. A shorter gap is an
-/// ordinary restart.
+/// The minimum time for which an agent must be stopped to count as an outage. Anything shorter is
+/// an ordinary restart.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
 
 words! {
@@ -82,8 +82,8 @@ impl SiteOutage {
         self.until.since(self.from)
     }
 
-    /// Describes the cause in the past tense, as in `its line was down (the router answered, the
-    /// provider did not)`.
+    /// Describes the cause of the outage in the past tense, as in
+    /// `its LAN was down (the router did not answer)`.
     pub fn describe(&self) -> String {
         let cause = match self.cause {
             SiteCause::Host => "its host was off or rebooted",
@@ -138,8 +138,8 @@ pub(crate) struct SiteContext {
 }
 
 impl SiteContext {
-    /// Discards an ongoing disconnection that began when the manager itself went offline at
-    /// `since`.
+    /// Discards an ongoing disconnection if it coincides with the manager's own loss of network,
+    /// which began at `since`.
     pub fn excuse_disconnection(&mut self, since: Wall) {
         self.absences.retain(|absence| {
             absence.span.until != ONGOING || absence.span.from.after(SIGNIFICANT) < since
@@ -147,8 +147,8 @@ impl SiteContext {
     }
 }
 
-/// The availability of a site over time. The site's state is unknown at times that neither
-/// `running` nor `outages` covers.
+/// The availability of a site over time. The site's state is unknown outside the periods in
+/// `running` and `outages`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SiteTimeline {
     /// The periods in which the agent is known to have run, sorted and disjoint.
@@ -163,8 +163,8 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // While the agent has targets that test its uplink, ignore the outages that it merely
-        // inferred, because those targets are better evidence. Keep the outages that it measured.
+        // While the agent has targets that test its uplink, keep only the outages that it measured
+        // directly. Those targets are better evidence than the outages that it merely inferred.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
@@ -208,7 +208,7 @@ impl SiteTimeline {
         self.outages.iter().filter_map(|outage| outage.within(span)).collect()
     }
 
-    /// Returns the timeline with an unknown state outside of `periods`.
+    /// Returns a copy of the timeline in which the state is unknown outside `periods`.
     pub fn restricted(self, periods: &Spans) -> SiteTimeline {
         let outages = periods.iter().flat_map(|span| self.outages_within(span)).collect();
         SiteTimeline { running: Spans::new(self.running).intersection(periods).into(), outages }
@@ -261,8 +261,8 @@ fn merge_same_cause(outages: &mut Vec<SiteOutage>) {
 
 /// Merges each short outage into an adjacent longer one.
 ///
-/// A single fault is often detected in stages. For example, when a router fails, the agent sees the
-/// line go down a few seconds before it detects that the gateway is down too.
+/// A single fault is often detected in stages. For example, when a router fails, the agent loses
+/// its internet connection a few seconds before it detects that the router is down too.
 fn absorb_short(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
     outages.dedup_by(|next, previous| {
         let is_short = next.length().min(previous.length()) < SIGNIFICANT;

@@ -1,7 +1,8 @@
 //! Collects the evidence about a site from one agent's records, and derives outages from it.
 //!
-//! The evidence is kept per run, because a backlog can deliver several runs interleaved. Compaction
-//! preserves every record that matters here, and a summary still shows when the agent was running.
+//! The evidence is kept separately for each *run* of the agent process, from start to exit, because
+//! a backlog can interleave the records of several runs. Compaction preserves every record that
+//! matters here, and its summaries still show when the agent was running.
 
 use std::time::Duration;
 
@@ -13,19 +14,19 @@ use crate::model::record::{Body, Record, SkipReason};
 use crate::model::stats::Spans;
 use crate::model::{Epoch, PathFault, PathState, Wall};
 
-/// How far an agent's corrected timestamps may differ from the manager's clock.
+/// The maximum expected error of an agent's timestamps after they are corrected for clock skew.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 /// How long a host may take to start the agent after booting. Any further delay counts as an outage
 /// of the agent.
 const BOOT_MAX: Duration = Duration::from_secs(300);
-/// How long a fault counts as ongoing after the agent's last record. An agent repeats its record of
-/// an ongoing fault more often than this.
+/// How long a network fault still counts as ongoing after the agent's last record. While a fault
+/// lasts, the agent records it again at shorter intervals than this.
 const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// The evidence about a site's availability that one agent's stored records provide.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SiteRecords {
-    /// The runs, in the order in which their first records arrived.
+    /// The runs of the agent process, in the order in which their first records arrived.
     runs: Vec<Run>,
     /// The finished outages of the LAN and the internet connection, and the periods in which the
     /// agent's process was paused.
@@ -35,22 +36,23 @@ pub(crate) struct SiteRecords {
     excused: Vec<ExcusedPeriod>,
 }
 
-/// What is known about one run of the agent.
+/// What is known about one run of the agent process, from start to exit.
 #[derive(Debug, Clone, Default)]
 struct Run {
     epoch: Epoch,
     /// The times of the first and the last known record.
     first: Wall,
     last: Wall,
-    /// Whether `first` is the real start of the run.
+    /// Whether the record of the agent's startup has been seen, so that `first` is the actual start
+    /// time.
     has_start: bool,
     has_results: bool,
     /// The host's boot ID, which is empty on systems without one, and the time of the boot.
     boot: Option<(String, Wall)>,
-    /// The probe schedule that this run of the agent took over from the previous run, or `None` if
-    /// the previous run probed nothing.
+    /// The probe schedule that the agent resumed on startup, or `None` if it probed nothing before
+    /// the restart.
     resumed: Option<Schedule>,
-    /// The number of records that were lost after `last`.
+    /// The number of records that were lost after the last known record.
     lost_count: u64,
     /// The ongoing fault of the LAN, if any.
     lan: Option<SiteOutage>,
@@ -74,17 +76,19 @@ struct ExcusedPeriod {
 }
 
 impl SiteRecords {
-    /// Adds a run of the agent that ended at `last`, before the start of the period being read.
+    /// Adds a run of the agent process that ended at `last`, before the start of the period being
+    /// read.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
 
-    /// Applies the next record of `epoch`. `at` is the record's time on the manager's clock.
+    /// Applies the next record from the agent run identified by `epoch`. `at` is the record's time
+    /// on the manager's clock.
     pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         if let Body::Gap { .. } = record.body {
-            // Ignore the timestamp of a marker for lost records, because it may have been written
-            // long after those records.
+            // Ignore the timestamp of a `Gap` record, because it may have been written long after
+            // the lost records that it stands for.
             if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
                 let lost_count = &mut self.runs[index].lost_count;
                 *lost_count = lost_count.saturating_add(record.span().count());
@@ -105,7 +109,7 @@ impl SiteRecords {
         run.first = run.first.min(at);
         run.last = run.last.max(at);
 
-        // The offset that converts the record's other timestamps to the manager's clock.
+        // The offset that converts the timestamps inside the record to the manager's clock.
         let offset_ms = at.0 as i64 - record.at.0 as i64;
         match &record.body {
             Body::Result(_) => run.has_results = true,
@@ -137,8 +141,8 @@ impl SiteRecords {
     /// seemed to be down. The target is probed every `interval`.
     pub fn excuse(&mut self, at: Wall, interval: Duration) {
         match self.excused.last_mut() {
-            // Allow some slack, because an unresponsive target is not probed at exactly its
-            // interval.
+            // Extend the previous period if this failure follows within two probe intervals. The
+            // slack is needed because an unresponsive target is not probed at exactly its interval.
             Some(period) if at.since(period.last) < period.interval * 2 => {
                 period.first = period.first.min(at);
                 period.last = period.last.max(at);
@@ -166,7 +170,7 @@ impl SiteRecords {
         periods
     }
 
-    /// Drops all but the newest `limit` entries of each list.
+    /// Keeps only the newest `limit` entries in each list of runs, outages and periods.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.runs, limit);
         keep_latest(&mut self.outages, limit);
@@ -183,7 +187,8 @@ fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
 
 impl Run {
     fn apply_clock(&mut self, boot: &str, up_ms: u64, at: Wall) {
-        // Overwrite the run's last timestamp, because the clock may have been wrong until now.
+        // Overwrite the time of the last record even if `at` is earlier, because the clock may have
+        // been wrong until now.
         self.last = at;
         if self.boot.is_none() {
             if self.has_start {
@@ -226,14 +231,14 @@ impl Run {
         }
     }
 
-    /// Estimates when this run stopped, given the start of the `next` run. Returns `None` if this
-    /// run may have continued until then.
+    /// Estimates when this run of the agent stopped, given the `next` run. Returns `None` if the
+    /// agent may have kept running until the next run began.
     fn stopped_at(&self, next: &Run, context: &SiteContext) -> Option<Wall> {
         if !next.has_start {
             return None;
         }
-        // If the manager was connected to the agent until the run ended, the last contact is the
-        // best estimate of that end.
+        // If the manager was connected to the agent until the agent stopped, use the last contact
+        // as the stop time.
         let absences = &context.absences;
         let index = absences.partition_point(|absence| absence.span.from < next.first);
         if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
@@ -244,7 +249,8 @@ impl Run {
             }
         }
 
-        // Otherwise, assume that the agent had stopped by the time its next probe was due.
+        // Without a usable last contact, assume that the agent had stopped by the time its next
+        // probe was due.
         let Schedule { interval, targets } = next.resumed?;
         let spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
@@ -255,27 +261,29 @@ impl Run {
             return Some(due_at);
         }
 
-        // A reboot proves an outage even between two probes. The run stopped at some time between
-        // its last record and the boot, so the midpoint has the smallest error.
+        // A reboot proves that there was an outage, even if no probe was missed. The agent stopped
+        // between its last record and the boot, so use the midpoint to minimize the error.
         if let Some(booted_at) = self.rebooted_at(next).filter(|at| *at >= last) {
             return Some(last.after(booted_at.since(last) / 2).min(due_at));
         }
         has_missed_probe.then_some(due_at)
     }
 
-    /// Returns when the host booted, if it did so between this run and the `next` one.
+    /// Returns when the host booted, if it rebooted between this run of the agent and the `next`
+    /// one.
     fn rebooted_at(&self, next: &Run) -> Option<Wall> {
         let (boot, booted_at) = next.boot.as_ref().filter(|(id, _)| !id.is_empty())?;
         let has_rebooted = match &self.boot {
             Some((previous_boot, _)) => previous_boot != boot,
-            // The record of this run's start was deleted or not read. Instead, infer a reboot if
-            // the host booted after the run's last record.
+            // The earlier boot ID is unknown, because its record was deleted or not read. Infer a
+            // reboot if the host booted after the agent's last record.
             None => *booted_at >= self.last,
         };
         has_rebooted.then_some(*booted_at)
     }
 
-    /// Returns the outages that make up the gap from `stopped_at` to the `next` run.
+    /// Returns the outages between the agent stopping at `stopped_at` and the start of its `next`
+    /// run.
     fn gap_outages(&self, stopped_at: Wall, next: &Run) -> Vec<SiteOutage> {
         let gap = Span { from: stopped_at, until: next.first };
         if gap.until.since(gap.from) < RESTART_MAX {
@@ -324,8 +332,8 @@ pub(super) fn run_timeline(
             }
         } else {
             if !run.has_results {
-                // An agent without targets writes no records, so only its connection shows that it
-                // is running.
+                // Use the connection as evidence that the agent is running, because an agent
+                // without targets writes no records.
                 end = end.max(context.connected_at.unwrap_or(end));
             }
             if now.since(run.last) < FAULT_LIFETIME {
@@ -345,9 +353,8 @@ pub(super) fn run_timeline(
     SiteTimeline { running: Spans::new(running).into(), outages }
 }
 
-/// Returns the period that connects a `fault`, which was still ongoing when the agent stopped, to
-/// its detection by the agent's next run. Returns `None` if the next run did not promptly detect
-/// the same fault.
+/// Returns an outage that fills the gap in a network `fault` that spans an agent restart. Returns
+/// `None` if the agent did not detect the same fault soon after restarting.
 fn bridge_restart(fault: &SiteOutage, outages: &[SiteOutage]) -> Option<SiteOutage> {
     let resumed = outages.iter().find(|next| {
         next.cause == fault.cause

@@ -1,16 +1,16 @@
 //! Suppresses failures that another outage explains, so that one fault raises one alert.
 //!
 //! When a router fails, so does every target behind it. Such a *cause* is either an agent's uplink
-//! or a target that others depend on. While a cause is down, the failures of the affected rows are
-//! replaced by another state: unknown for an uplink, unreachable for a dependency.
+//! or a target that others depend on. While a cause is down, the failures of the affected targets
+//! are replaced by another state: unknown for an uplink, unreachable for a dependency.
 //!
-//! The cause and the row are probed at different moments, so their outages never line up exactly.
-//! Both edges need some tolerance:
+//! The cause and the target are probed at different moments, so their outages never line up
+//! exactly. Both edges need some tolerance:
 //!
-//! - The row may fail before the cause is next probed. An outage that starts after the cause's last
-//!   successful probe is therefore suppressed from its start.
-//! - The row may recover later than the cause. Failures after the cause has recovered count only if
-//!   they last for `down_after` intervals, long enough to be an outage on their own.
+//! - The target may fail before the cause is next probed. An outage that starts after the cause's
+//!   last successful probe is therefore suppressed from its start.
+//! - The target may recover later than the cause. Failures after the cause has recovered count only
+//!   if they last for `down_after` intervals, long enough to be an outage on their own.
 //!
 //! ```text
 //! cause     up   up   down down down up   up   up
@@ -25,8 +25,8 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// An outage of an uplink or a dependency (the cause), during which failures of the targets behind
-/// it are not counted.
+/// An outage of an uplink or a dependency, during which failures of the targets behind it are not
+/// counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
     /// The estimated time of the last successful probe of the uplink or dependency. Outages that
@@ -44,10 +44,11 @@ impl Suppression {
     }
 }
 
-/// Returns the periods in which `cause` was down or unreachable.
+/// Returns the periods in which an uplink or dependency was down or unreachable, given its timeline
+/// `cause`.
 ///
-/// Gaps without results count neither as failures nor as successes. `interval` gives the cause's
-/// probe interval at a given time.
+/// Gaps without results count neither as failures nor as successes. `interval` returns the probe
+/// interval at a given time.
 pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Vec<Suppression> {
     let mut outages: Vec<Suppression> = Vec::new();
     let mut has_answered = false;
@@ -62,8 +63,8 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
                 continue;
             }
             Some(last) if !has_answered => last.last_answer,
-            // Assume that the last success was one interval before this failure, but after the
-            // previous outage.
+            // Assume that the last successful probe was one interval before this failure, but no
+            // earlier than the end of the previous outage.
             last => {
                 let earliest = last.map_or(0, |last| last.span.until.0 + 1);
                 span.from.before(interval(span.from)).max(Wall(earliest))
@@ -75,11 +76,12 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
     outages
 }
 
-/// Returns the changes of `timeline`, with `replacement` wherever one of the `causes` explains an
-/// outage as of `now`.
+/// Returns the state changes of `timeline` as of `now`, with the down state replaced by
+/// `replacement` wherever an uplink or dependency outage in `causes` explains it.
 ///
-/// The second value is the time at which an ongoing outage will have outlasted its cause by enough
-/// to count on its own. The caller must call again then, even without new results.
+/// If the target is still down after its cause has recovered, the second return value is when that
+/// will count as a separate outage. The caller must call this function again then, even without new
+/// results.
 pub fn suppressed(
     timeline: &Timeline,
     rules: &Versioned<Rules>,
@@ -105,9 +107,8 @@ pub fn suppressed(
         let mut cause_end: Option<Wall> = None;
         let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
-            // If the target's outage started after the last successful probe of the uplink or
-            // dependency, the uplink or dependency was probably already down, and its failure was
-            // merely detected later.
+            // Suppress the target's outage from its start if it began after the last successful
+            // probe of the uplink or dependency, which had probably already failed by then.
             let started_with_cause = cause_end.is_none() && *last_answer < period.from;
             let from = if started_with_cause { period.from } else { span.from.max(period.from) };
             if from >= period.until || from > now {
@@ -123,8 +124,8 @@ pub fn suppressed(
             cause_end = Some(span.until);
         }
 
-        // Handle the time for which the target stayed down after its uplink and dependencies
-        // recovered.
+        // If the target stayed down for long enough after its uplink and dependencies recovered,
+        // count that time as a separate outage.
         let Some(end) = cause_end else { continue };
         if end >= period.until || end > now {
             continue;

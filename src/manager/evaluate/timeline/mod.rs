@@ -1,10 +1,11 @@
-//! The state of a row or a target over time, and the outages and flapping derived from it.
+//! The state of a target over time, and the outages and flapping derived from it.
 //!
 //! A timeline is a list of state changes, each of which holds until the next one. The changes are
 //! sorted by time, and consecutive changes have different states.
 //!
 //! Only up, slow and down are observations. The other states (stale, unknown, unreachable) are gaps
-//! in our knowledge, so they neither start nor end an outage: down, stale, down is one outage.
+//! in our knowledge, so they neither start nor end an outage: the sequence down, stale, down is a
+//! single outage.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ const FLAP_WINDOW_MS: u64 = 600_000;
 /// The states of a target over time, either as one agent sees it or combined across all agents.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Timeline {
-    /// The state changes. Nothing was measured before the first, and the last holds indefinitely.
+    /// The state changes, oldest first. Nothing was measured before the first change, and the last
+    /// state holds indefinitely.
     pub changes: Arc<Vec<StateChange>>,
     /// The periods in which probing was scheduled.
     pub scheduled: Vec<Span>,
@@ -116,9 +118,9 @@ impl Timeline {
 
     /// Returns when the target started flapping, or `None` if it is not flapping at `now`.
     ///
-    /// The longer the flapping took, the longer the target must be stable for it to end. For
-    /// example, if the last `FLAP_TRANSITIONS` switches between up and down spanned two minutes,
-    /// flapping ends two minutes after the last one.
+    /// Flapping ends once the target has been stable for as long as its last `FLAP_TRANSITIONS`
+    /// switches between up and down took. For example, if they spanned two minutes, flapping ends
+    /// two minutes after the last one.
     pub fn flapping(&self, now: Wall) -> Option<Wall> {
         if self.changes.len() < FLAP_TRANSITIONS {
             return None;

@@ -1,8 +1,8 @@
-//! Classifies unanswered probes from older agents, whose records don't state whether their network
-//! worked. Current agents determine that themselves, in `probe::path`. The rule here must not
-//! change, so that old records keep their classification.
+//! Determines whether the target or the agent's network is to blame for unanswered probes from
+//! older agents, whose records don't say. Current agents determine that themselves, in
+//! `probe::path`. The rule here must not change, so that old records keep their classification.
 //!
-//! An unanswered result is held back until a later probe gets a response, and then counts as a
+//! An unanswered result is buffered until a later probe gets a response, and then counts as a
 //! failure of its target. If no host is left that could respond, and at least three stopped
 //! responding together, the network has failed. A target that failed just before the network
 //! recovered is classified by its next result.
@@ -16,16 +16,17 @@ use crate::model::Mono;
 
 /// Minimum number of unresponsive hosts that indicates a network failure.
 pub const HOSTS_MIN: usize = 3;
-/// The longest time to wait for a response from another host.
+/// The maximum time to wait for a response from another host, which would show that the agent's
+/// network works.
 const DOUBT_MAX: Duration = Duration::from_secs(15);
-/// Maximum number of results that are held back while waiting for a response.
+/// Maximum number of unanswered probes that are buffered until their cause is known.
 const WAITING_MAX: usize = 4096;
 
 /// A probe that got no response, not even a refusal.
 #[derive(Debug, Clone)]
 pub struct Silence<K> {
     pub target: K,
-    /// See [`crate::probe::schedule::host_no`].
+    /// An identifier for the probed host, as returned by [`crate::probe::schedule::host_no`].
     pub host: u64,
     pub distance: AddressScope,
     pub began: Mono,
@@ -37,7 +38,8 @@ struct Waiting<K, T> {
     /// Whether the network may have failed briefly, in which case the target's next result
     /// determines the cause.
     is_doubted: bool,
-    /// Whether this is the target's next result after one for which `is_doubted` is set.
+    /// Whether the target's previous failure may have been caused by a brief network outage, so
+    /// that this result determines the cause of both.
     is_next: bool,
 
     /// Whether the network worked, or `None` if that is not known yet.
@@ -46,7 +48,7 @@ struct Waiting<K, T> {
 }
 
 impl<K, T> Waiting<K, T> {
-    /// Returns whether the result is waiting for a response from another host.
+    /// Returns whether this failure is unclassified and awaits a response from another host.
     fn is_open(&self) -> bool {
         self.worked.is_none() && !self.is_doubted
     }
@@ -56,12 +58,12 @@ impl<K, T> Waiting<K, T> {
 /// internet.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
-    /// The start of the latest probe that was answered by a host in this address scope or a more
-    /// distant one.
+    /// The start time of the latest probe that got a response from this address scope or a more
+    /// distant one. For example, the internet is more distant than the LAN.
     heard: Option<Mono>,
     /// When the network failed, if it is down.
     fails: Option<Mono>,
-    /// Probes that started before this time may have failed because of the network.
+    /// Failures of probes that started before this time may have been caused by a network outage.
     doubted_until: Mono,
 }
 
@@ -70,7 +72,7 @@ struct Route {
 pub struct NetworkState {
     /// When the network failed, if it is down.
     pub fails: Option<Mono>,
-    /// Whether a result is waiting for a response from another host.
+    /// Whether any unclassified failure awaits a response from another host.
     pub is_open: bool,
     /// Whether any host has ever responded.
     pub has_worked: bool,
@@ -79,13 +81,13 @@ pub struct NetworkState {
 /// Infers the state of an agent's network from its results. `K` names a target, and `T` is a result.
 #[derive(Debug)]
 pub struct Network<K, T> {
-    /// The state of the network for each address scope, nearest first.
+    /// The state of the network for each address scope, from this host to the internet.
     ways: [Route; 3],
-    /// The results that are held back, oldest first.
+    /// The unanswered probes that are buffered until their cause is known, oldest first.
     waiting: Vec<Waiting<K, T>>,
     /// The targets whose failures are known not to be caused by the network.
     known_silent: HashSet<K>,
-    /// The number of times that the list of held-back results has changed.
+    /// A counter that is incremented when results are added to or released from the buffer.
     pub changes: u64,
 }
 
@@ -102,7 +104,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
     pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
         for way in &mut self.ways[..=distance as usize] {
-            // The probe may have begun before the network failed.
+            // Ignore a probe that began before the network failed, because it doesn't show that the
+            // network has recovered.
             if way.fails.is_none_or(|since| since <= began) {
                 way.heard = way.heard.max(Some(began));
                 was_down |= way.fails.take().is_some();
@@ -119,7 +122,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // The state of the network for more distant address scopes becomes uncertain too.
+            // A network outage may just have ended, so treat the failures up to now as uncertain in
+            // every address scope, including the more distant ones.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
@@ -151,8 +155,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Decides whether the network caused the deferred failures, once no more hosts can respond.
-    /// `may_answer(scope)` returns whether a host in `scope` or a wider one might still respond.
+    /// Decides whether the network caused the buffered failures, once no more hosts can respond.
+    /// `may_answer(scope)` returns whether a host in that address scope, or in a more distant one,
+    /// might still respond.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
@@ -161,7 +166,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first) {
-                // The network works for this address scope and all nearer ones.
+                // The network works for this address scope, so move on to the next more distant
+                // one.
                 continue;
             }
             let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -172,18 +178,20 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
                 all.for_each(|waiting| waiting.worked = Some(works));
             }
-            // More distant address scopes can't be classified before this one is.
+            // Stop here, because more distant address scopes can't be classified before this one
+            // is.
             return;
         }
     }
 
-    /// Removes and returns the classified results, oldest first, each with whether the network
-    /// worked.
+    /// Removes and returns the classified results, oldest first. Each is paired with `true` if the
+    /// network was working.
     pub fn decided(&mut self) -> Vec<(T, bool)> {
         if self.waiting.iter().all(|waiting| waiting.worked.is_none()) {
             return Vec::new();
         }
-        // The classification of a result also applies to the earlier results of the same target.
+        // Apply each result's classification to the earlier unclassified results of the same
+        // target.
         let mut later: HashMap<K, bool> = HashMap::new();
         for Waiting { silence, worked, .. } in self.waiting.iter_mut().rev() {
             *worked = worked.or(later.get(&silence.target).copied());
@@ -206,7 +214,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         out
     }
 
-    /// Removes the targets for which `is_gone` is true, and returns their held results.
+    /// Removes the targets for which `is_gone` is true, and returns their buffered results.
     pub fn forget(&mut self, is_gone: impl Fn(&K) -> bool) -> Vec<T> {
         self.known_silent.retain(|target| !is_gone(target));
         let all = std::mem::take(&mut self.waiting).into_iter();
@@ -223,7 +231,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.iter().any(|waiting| waiting.silence.target == *target)
     }
 
-    /// Returns whether any result is waiting for a response from another host.
+    /// Returns whether any unclassified failure awaits a response from another host.
     pub fn is_open(&self) -> bool {
         self.waiting.iter().any(Waiting::is_open)
     }
