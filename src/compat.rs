@@ -571,8 +571,8 @@ mod removed {
         LetGo,
     }
 
-    /// Bytes that a check's script expects in a response. Superseded by `Expect`, which has one
-    /// list for each [`Place`].
+    /// Bytes that a check's script expects in a response. Superseded by `Expect`, which has a
+    /// separate list of patterns for each [`Place`].
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub struct Pattern {
         pub bytes: Vec<u8>,

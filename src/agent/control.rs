@@ -30,7 +30,8 @@ pub fn query_status(dir: &Path, as_json: bool) -> Result<String> {
     let status = control_socket::CONTROL_REQUEST
         .run(dir, request.as_bytes())?
         .ok_or_else(|| not_running(dir))?;
-    // Escape the response, because anyone who can write to `dir` could have replaced the socket.
+    // Escape control characters in the response. It is untrusted, because anyone who can write to
+    // `dir` could have replaced the socket.
     Ok(text::escape_lines(&String::from_utf8_lossy(&status)))
 }
 

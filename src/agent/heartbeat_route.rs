@@ -31,8 +31,8 @@ impl HeartbeatRoute {
         let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
         let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
         let call = parse_suffix(suffix);
-        // If the path's suffix is invalid, substitute `Call::Start`, which verifies the secret
-        // without changing any state.
+        // Verify the secret even if the path's suffix is invalid, so that an unknown secret always
+        // gets a 404. `Call::Start` is a safe substitute, because it changes no state.
         if !self.0.receive_heartbeat(secret, call.unwrap_or(Call::Start)) {
             return HeartbeatRoute::not_found();
         }
@@ -42,7 +42,7 @@ impl HeartbeatRoute {
         }
     }
 
-    /// Returns the response to an unknown secret.
+    /// Returns the response to a request whose URL contains an unknown secret.
     pub fn not_found() -> Reply {
         Reply::text(404, "no heartbeat has this URL; tcpmon-manager status NAME prints the URL")
     }

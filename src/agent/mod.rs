@@ -121,7 +121,7 @@ fn own_dir(args: &Args) -> Result<PathBuf> {
 
 /// State shared by all threads of a running agent.
 struct Agent {
-    /// Whether the agent runs inside a manager, in which case only the manager logs informational
+    /// Whether the agent runs inside a manager's process. If so, the agent logs no informational
     /// messages.
     is_built_in: bool,
     identity: Identity,
@@ -141,7 +141,7 @@ struct Agent {
 }
 
 impl Agent {
-    /// Logs an informational message, unless the agent is built in.
+    /// Logs an informational message, unless the agent is running inside a manager.
     fn log_info(&self, line: fmt::Arguments<'_>) {
         if !self.is_built_in {
             log::line(line);

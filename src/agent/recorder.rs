@@ -22,8 +22,8 @@ use crate::sys::threads::lock;
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
 /// that the clock was set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// The number of results that are sent to managers urgently after a target changes between success
-/// and failure, because they may decide whether it is up or down.
+/// The number of results to send to managers urgently after a target's probes start or stop
+/// failing. These results may determine whether the target counts as up or down.
 const UNSETTLED_RESULTS: u8 = 8;
 /// How often a target's unchanged TLS details and caveats are recorded again. This must be under an
 /// hour, because a manager reads one hour of history at startup.
@@ -41,13 +41,14 @@ struct LatestResult {
     us: u64,
     /// When the current streak of successes or failures began.
     since: Wall,
-    /// The sequence number of the last notable result. A result is notable if it is the target's
-    /// first, changes between success and failure, or closely follows such a change.
+    /// The sequence number of the last notable result. The notable results are the target's first
+    /// result, each change between success and failure, and the few results that follow such a
+    /// change.
     notable: u64,
     /// Why the latest probe failed, or `None` if it succeeded.
     failure: Option<Box<Failure>>,
-    /// How many more results will be sent to managers urgently because the target recently changed
-    /// between success and failure.
+    /// After the target changes between success and failure, its next few results are sent to
+    /// managers urgently. This is how many of those remain.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<(Box<Tls>, Mono)>,
@@ -158,8 +159,9 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // For a heartbeat, treat a new failure reason as a state change. Otherwise the wait for its
-        // first check-in, which can last up to a year, would be shown as downtime.
+        // For a heartbeat, treat a new failure reason as a state change. Waiting for the first
+        // check-in is also recorded as a failure, and can last up to a year. If a real failure
+        // follows, that wait must not be shown as part of the downtime.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
@@ -238,9 +240,10 @@ impl Recorder {
 
     /// Takes a consistent snapshot of the targets' latest results.
     ///
-    /// Returns the last sequence number, the states of the targets in `names`, and all other
-    /// targets whose state may have changed after sequence number `mark`. Each of these other
-    /// targets is paired with `true` if its state still depends on further results.
+    /// Returns the last sequence number, the states of the targets in `names`, and the names of all
+    /// other targets whose state may have changed after sequence number `mark`. Each name is paired
+    /// with `true` if the target has only just switched between success and failure, so that
+    /// further results are needed to confirm its state.
     pub fn states(&self, names: &[Name], mark: u64) -> (u64, Vec<TargetNow>, Vec<(Name, bool)>) {
         let table = lock(&self.table);
         let seq = self.spool.last();

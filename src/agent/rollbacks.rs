@@ -14,8 +14,8 @@ use crate::model::record;
 use crate::net::link::protocol::{EpochRange, Fork};
 use crate::sys::journal::Follower;
 
-/// Returns the original epoch of the run that `epoch` was split from, directly or indirectly. The
-/// spool's files are named after that original epoch.
+/// Returns the original epoch of the run that `epoch` belongs to, by following forks back to their
+/// parents. The spool's files are named after that original epoch.
 ///
 /// In `forks`, each fork must come after its parent.
 pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
@@ -30,8 +30,8 @@ pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
 
 /// Splits a run at its forks, and returns the parts, oldest first.
 ///
-/// With records 1 to 9 and a fork after 4, the run's own epoch has 1 to 4, and the fork has 5 to 9.
-/// An empty part ends directly before it starts, for example 5 to 4.
+/// For example, if a run has records 1 to 9 and forks after record 4, the original epoch gets
+/// records 1 to 4 and the fork gets 5 to 9. An empty part has `first == last + 1`.
 pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     let mut begins = vec![(0, run.range.epoch)];
     let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
@@ -53,7 +53,8 @@ pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
 /// A binary search for the last record that the agent and a manager have in common.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForkSearch {
-    /// The last record that is known to be the same on both sides.
+    /// The sequence number of the last record that is known to be identical on the agent and the
+    /// manager.
     pub last_common: u64,
     /// The first record that is known to differ, or that only one side has.
     differs: u64,
@@ -91,14 +92,15 @@ impl ForkSearch {
         if is_same { self.last_common = seq } else { self.differs = seq }
     }
 
-    /// Returns the record to compare next, or `None` if the search is finished.
+    /// Returns the sequence number of the next record to compare, or `None` if the search is
+    /// finished.
     pub fn next(&self) -> Option<u64> {
         let last = self.differs - 1;
         if self.last_common >= last {
             return None;
         }
-        // Until a divergence is known, compare the last record. Divergence is rare, and a match
-        // there rules it out.
+        // Compare the last record first. Divergence is rare, and a match there rules it out in one
+        // step. Only bisect once the two sides are known to differ.
         Some(if self.is_forked { self.last_common.midpoint(self.differs) } else { last })
     }
 }

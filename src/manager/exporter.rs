@@ -78,8 +78,8 @@ fn progress_path(data: &Path, name: &Name) -> PathBuf {
 #[derive(Debug, Default)]
 pub struct Exports {
     running: Mutex<BTreeMap<Name, Arc<Export>>>,
-    /// Each export's health, and the reason if it is disabled. This has its own lock, which is
-    /// never held during disk I/O.
+    /// The health of each export and, if the export is disabled, the reason why. This lock is
+    /// separate from `running`, and is never held during disk I/O.
     facts: Mutex<BTreeMap<Subject, (Option<TimedCondition>, String)>>,
 }
 
@@ -139,8 +139,8 @@ impl Exports {
         }
     }
 
-    /// Returns the health of each export, which alerts are based on. For a disabled export, also
-    /// returns the reason.
+    /// Returns the condition of each export, for use in alerts. Each comes with the reason why the
+    /// export is disabled, or an empty string if it isn't.
     pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.facts).clone()
     }

@@ -32,12 +32,13 @@ pub const READ: FileOperation = FileOperation("@read", |path, _| {
     files::read_bounded(path, FLEET_BYTES_MAX).map(Some)
 });
 
-/// Replaces the fleet file as its owner, provided that it still has the expected content.
+/// Replaces the fleet file, running as the file's owner, provided that it still has the expected
+/// content.
 ///
-/// The input is the length of the expected content as a little-endian `usize`, the expected
-/// content, and the new content. The output is `None` if the file has changed in the meantime. If
-/// the new content includes a target's password or token, the file is made unreadable to other
-/// users.
+/// The input has three parts: the length of the expected content (a little-endian `usize`), the
+/// expected content itself, and the new content. The output is `None` if the file has changed in
+/// the meantime. If the new content includes a target's password or token, the file is made
+/// unreadable to other users.
 pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let contents = input
         .split_first_chunk()
@@ -58,8 +59,8 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
 
 /// Fails if `path` is a world-readable file in the installed service's configuration directory.
 ///
-/// Storing a secret would make the file private, and the service, which runs as another user, could
-/// then no longer read it.
+/// Such a file can't hold a secret. It would have to be made private first, and then the service,
+/// which runs as another user, could no longer read it.
 fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
     if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR)
         && files::is_world_readable(path)
@@ -100,8 +101,9 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
         .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
-/// Returns the rule for checking key files. The check is skipped if root is working on another
-/// user's fleet file, because root must not open paths that this user chose.
+/// Returns the rule for checking key files. This is `rule`, except that the check is waived when
+/// root works on another user's fleet file, because root must not open paths that another user
+/// chose.
 fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
     if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }

@@ -18,7 +18,8 @@ const FILE: &str = "pinned.json";
 /// A rule that allows only certain agents to probe the targets at an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pin {
-    /// The address as written in the fleet file. Unlike a name, it survives a rename.
+    /// The target's address, as written in the fleet file. Pins identify targets by address so that
+    /// they still apply after a target is renamed.
     address: String,
     agents: Vec<Name>,
 }
@@ -31,8 +32,8 @@ impl Pin {
     }
 }
 
-/// Applies `pins`, which restrict targets to certain agents, and returns the names of the affected
-/// targets. A target is only affected if neither it nor its group lists any agents.
+/// Restricts each pinned target to the agents in its pin, and returns the names of the changed
+/// targets. A pin is ignored if the target or its group already lists agents.
 pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     let mut pinned = Vec::new();
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
@@ -55,7 +56,8 @@ pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     pinned
 }
 
-/// Adds `pins` to the target-to-agent restrictions that are saved in the data directory.
+/// Adds `pins` to those saved in the data directory, replacing any saved pin for the same address.
+/// A pin allows only certain agents to probe a target.
 pub(crate) fn save(data: &Path, pins: &[Pin]) -> Result<()> {
     let mut all = pins.to_vec();
     let earlier = load(data).into_iter();

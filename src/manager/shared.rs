@@ -40,7 +40,7 @@ pub use crate::compat::in_manager_shared::*;
 /// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
 /// means that the unit was left out.
 pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
-/// A recurring failure is logged again only after it has not occurred for this long.
+/// Repeats of a failure are not logged until this much time has passed without it occurring.
 const FAILING_FOR: Duration = Duration::from_secs(300);
 /// How long storage must go without an error before it is considered healthy again. This is much
 /// longer than the retry interval for failed writes.
@@ -61,7 +61,8 @@ pub struct ManagerOptions {
     pub name: Name,
     /// Whether to reconfigure agents that another manager has configured.
     pub take_over: bool,
-    /// Maximum time before results are fsynced. Agents keep their copies until then.
+    /// Maximum time that results may wait before being fsynced. Agents keep their own copies of the
+    /// results until the fsync.
     pub flush: Duration,
     /// Maximum total size of all histories, in bytes.
     pub history_limit: u64,
@@ -88,7 +89,8 @@ pub struct Shared {
     events_saved: Mutex<(u64, u64)>,
     /// The sequence number of the last event that [`Shared::take_notices`] has processed.
     noticed: Mutex<u64>,
-    /// Repeated failures, and when each last occurred.
+    /// When each recent failure last occurred, keyed by its message. This is used to log a
+    /// recurring failure only once.
     failing: Mutex<HashMap<String, Mono>>,
     /// The times of the first and the latest error in the current series of storage errors.
     pub unstored: Mutex<Option<(Mono, Mono)>>,
@@ -104,7 +106,8 @@ pub struct Shared {
     pub history_limit: u64,
     /// The address on which agents are accepted, once the listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
-    /// The value of `--http` and, once the listener is bound, its actual address.
+    /// The address of the HTTP listener. This is initially the value of `--http`, and is replaced
+    /// by the actual address once the listener is bound.
     http_address: Mutex<Option<SocketAddr>>,
     /// The number of clock corrections that have shifted the times of records already on disk.
     pub retroactive_corrections: AtomicUsize,
@@ -175,8 +178,8 @@ impl Shared {
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
             None => {
-                // Let the embedded agent fsync less often than the manager, which writes the same
-                // records to its own history.
+                // The embedded agent can fsync less often than the manager, because the manager
+                // also stores the same records in its history.
                 let sync_plain_every = self.options.flush * 4;
                 let dir = self.data().join(name.as_str());
                 let serves_http = self.http_address().is_some();
@@ -187,8 +190,8 @@ impl Shared {
         channel::initiate_handshake(TimedStream::new(wire, clock::mono()), &self.me(), None)
     }
 
-    /// Returns the HTTP handler for the embedded agent's heartbeats, or `None` if that agent is not
-    /// running.
+    /// Returns the embedded agent's HTTP handler for heartbeat check-ins, or `None` if that agent
+    /// is not running.
     pub(crate) fn heartbeat_route(&self) -> Option<HeartbeatRoute> {
         self.built_in
             .lock()
@@ -201,14 +204,15 @@ impl Shared {
         *self.http_address.lock().expect("the HTTP address")
     }
 
-    /// Sets the address of `--http`. Call this before loading a fleet, because the embedded agent
-    /// needs to know whether it can receive heartbeat check-ins.
+    /// Stores the listen address given with `--http`. Call this before loading a fleet, because the
+    /// embedded agent needs to know whether it can receive heartbeat check-ins.
     pub(crate) fn set_http_address(&self, address: Option<SocketAddr>) {
         *self.http_address.lock().expect("the HTTP address") = address;
     }
 
-    /// Returns the menu command that adds the agent at `address`. Returns `None` if no agent is
-    /// listening there, or if another manager has given it targets.
+    /// Checks whether the agent at `address` is free for this manager to use, and if so returns the
+    /// menu command that adds it. Returns `None` if no agent is listening there, or if another
+    /// manager has given it targets.
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
@@ -282,8 +286,8 @@ impl Shared {
         Ok(done)
     }
 
-    /// Updates the silences of renamed targets, and deletes those of targets that were removed with
-    /// their data.
+    /// Updates silences to use the new names of renamed targets. Also deletes the silences of
+    /// targets that were removed with `remove --with-data`.
     pub fn apply_renames(&self, catalogue: &Catalogue) {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
@@ -322,8 +326,8 @@ impl Shared {
         notes.map(|event| event.text.clone()).collect()
     }
 
-    /// Logs a message that is not a state change. It always becomes exactly one event, so untrusted
-    /// text cannot forge a second one.
+    /// Logs a message that is not about a state change. The message is stored as a single event
+    /// whatever it contains, so untrusted text in it cannot forge another event.
     pub fn notice(&self, text: String) {
         self.board().log_event(text, self.now());
         self.notifier.notify();
@@ -362,8 +366,9 @@ impl Shared {
         self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(prefix));
     }
 
-    /// Deletes the state files of alerts or exports (`kind`) that are no longer in the fleet, even if
-    /// they were removed while the manager was stopped. Returns the messages to log.
+    /// Deletes the state files of alerts or exports (depending on `kind`) that are no longer in the
+    /// fleet. This includes any that were removed while the manager was stopped. Returns the
+    /// messages to log.
     pub fn forget_removed(&self, kind: &str, has: impl Fn(&str) -> bool) -> Result<Vec<String>> {
         let dir = self.data().join(format!("{kind}s"));
         let mut notices = Vec::new();

@@ -4,8 +4,8 @@ use super::{TEXT_LEN_MAX, Wall};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 
-/// The outcome of a TLS handshake. Except for [`Certificate::trust`], these are unverified claims
-/// by the server.
+/// The outcome of a TLS handshake. Only [`Certificate::trust`] is determined by this client;
+/// everything else comes from the server and is not verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tls {
     /// The protocol version, such as `TLS 1.3`.
@@ -72,7 +72,8 @@ words! {
         Invalid = "invalid",
         /// The agent does not support the way in which the certificate is signed.
         Unsupported = "unsupported",
-        /// The signature does not match the issuer's public key.
+        /// The certificate names a known issuer, but its signature does not match that issuer's
+        /// public key.
         OtherKey = "other-key",
         /// The chain leads to a CA that is not in the trust store.
         UnknownAuthority = "unknown-authority",

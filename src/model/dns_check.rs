@@ -75,7 +75,7 @@ impl DnsCheck {
         Ok(DnsCheck { name, record_type: record_type.unwrap_or(RecordType::A), answer: None })
     }
 
-    /// Validates `text` as the expected answer to this question.
+    /// Checks that `text` is a valid expected answer for this check's record type.
     pub(crate) fn validate_answer(&self, text: &str) -> Result<String, String> {
         if self.normalize_answer(text).is_some() {
             return Ok(text.to_string());
@@ -111,8 +111,8 @@ impl DnsCheck {
         record == expected || server == Some(&expected)
     }
 
-    /// Converts an expected answer to the form of received records, or returns `None` if no record
-    /// of this type can have that value.
+    /// Normalizes an expected answer so that it can be compared with received records. Returns
+    /// `None` if it is not a valid value for this record type.
     fn normalize_answer(&self, text: &str) -> Option<String> {
         if text.is_empty() || text.len() > ANSWER_BYTES_MAX {
             return None;

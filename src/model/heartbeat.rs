@@ -66,8 +66,8 @@ impl Heartbeat {
     }
 }
 
-/// Returns whether a failed result only means that a heartbeat has not received its first check-in
-/// yet.
+/// Returns whether a failed result just means that the heartbeat is still waiting for its first
+/// check-in.
 pub(crate) fn is_waiting(why: FailureKind, text: &str) -> bool {
     why == FailureKind::Local && text == WAITING
 }

@@ -1,4 +1,4 @@
-//! The 64-bit identifiers of programs, runs, keys and configurations.
+//! The 64-bit identifiers of agents, managers, processes, agent runs, keys and configurations.
 
 use std::fmt;
 use std::str::FromStr;

@@ -8,8 +8,8 @@ use crate::model::Name;
 use crate::model::key::{Key, SECRET_LEN, decode_secret};
 
 const PREFIX: &str = "tcpmon:";
-/// The length of a secret in base64, without the final `=`. The parser discards every `=`, because
-/// mail programs also insert them at line breaks.
+/// The length of a secret in base64, without the `=` padding. The parser discards every `=`,
+/// because mail programs may insert that character where they wrap a line.
 const SECRET_BASE64_LEN: usize = (SECRET_LEN * 8).div_ceil(6);
 
 /// The manager's address, the agent's name and a single-use secret, written as

@@ -2,7 +2,8 @@
 //! is down.
 //!
 //! The agent writes a [`PathState`] into a record whenever the state changes, and includes the
-//! current one in every keepalive. When the agent starts, both are considered up.
+//! current state in every keepalive. At startup, it assumes that the LAN and the ISP connection are
+//! both up.
 
 use super::Wall;
 use crate::base::json::object_fields;
@@ -11,12 +12,12 @@ use crate::base::keyword::words;
 words! {
     /// The evidence from which an agent concluded that its LAN or its internet connection is down.
     pub enum PathEvidence {
-        /// The gateway does not respond. If other hosts on the LAN still respond, the fault is
-        /// attributed to the internet connection.
+        /// The gateway does not respond. This indicates a LAN fault, unless other hosts on the LAN
+        /// still respond. In that case, the fault is attributed to the internet connection.
         Gateway = "gateway",
         /// The ISP's first router does not respond, and neither does any public address.
         Provider = "provider",
-        /// The ISP's first router responds, but addresses in three different networks do not.
+        /// The ISP's first router responds, but hosts in three different public networks do not.
         Networks = "networks",
         /// Three addresses stopped responding at the same time, but the agent can't confirm the
         /// cause because it has no gateway or ISP router to ping.
@@ -40,11 +41,11 @@ object_fields!(PathFault: since, evidence);
 pub struct PathState {
     pub lan: Option<PathFault>,
     pub line: Option<PathFault>,
-    /// Whether the agent has no gateway or ISP router to ping, and so can't confirm the cause if
-    /// its targets stop responding.
+    /// Whether the agent has neither a gateway nor an ISP router to ping. If its targets stop
+    /// responding, it can then only guess whether its own network is at fault.
     pub guessing: bool,
-    /// Whether this record retracts the agent's unconfirmed conclusion that its internet connection
-    /// was down, because a manager overruled it.
+    /// Whether this record retracts the agent's earlier guess that its internet connection was
+    /// down. The agent does so when a manager has evidence to the contrary.
     pub overruled: bool,
 }
 

@@ -25,7 +25,7 @@ pub const CERT_DAYS_DEFAULT: u32 = 14;
 pub struct Rules {
     /// Response time above which a result is slow. `None` disables the check.
     pub slow: Option<Duration>,
-    /// The target counts as slow if this percentage of its connections lose a packet. `None`
+    /// The percentage of connections with packet loss at which the target counts as slow. `None`
     /// disables the check.
     pub loss: Option<u32>,
     /// Number of consecutive failures after which the target is down.

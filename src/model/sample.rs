@@ -65,7 +65,7 @@ pub struct Sample {
     /// The resolved address that produced this result, if the target has a host name.
     pub addr: Option<Box<SocketAddr>>,
     /// Another address of the target that was tried first but did not respond quickly. The time
-    /// spent waiting for it is excluded from `us`.
+    /// spent waiting for it is not included in the probe's duration (`us`).
     pub slow_addr: Option<Box<SocketAddr>>,
     /// Details of the TLS handshake, if there was one.
     pub tls: Option<Box<Tls>>,
@@ -99,8 +99,9 @@ impl Sample {
             .is_some_and(|failure| heartbeat::is_waiting(failure.why, &failure.text))
     }
 
-    /// Returns whether the probe failed on the agent's side before name resolution completed, which
-    /// indicates that no name server responded. Only meaningful for a target with a host name.
+    /// Returns whether no name server responded. This is inferred from the probe having failed on
+    /// the agent's side before name resolution completed, so it is only meaningful for a target
+    /// with a host name.
     pub fn is_unresolved(&self) -> bool {
         let is_local =
             self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);

@@ -49,11 +49,12 @@ impl Connection {
         }
     }
 
-    /// Performs a TLS handshake for the server name `host`, which is not checked if it is empty. If
-    /// `wants_proof` is set, the server must prove that it holds the private key of its
-    /// certificate.
+    /// Performs a TLS handshake with the server named `host`. If `host` is empty, the name in the
+    /// certificate is not checked. If `wants_proof` is set, the server must prove that it holds the
+    /// private key of its certificate.
     ///
-    /// The version, cipher and certificate are returned even if the handshake then fails.
+    /// The version, cipher and certificate are returned even if the handshake fails after receiving
+    /// them.
     pub fn start_tls(&mut self, host: &str, wants_proof: bool) -> (Option<Tls>, io::Result<()>) {
         let seed = match seed() {
             Ok(seed) => seed,
@@ -168,8 +169,8 @@ pub(crate) fn evaluate_tls(
     };
 
     let mut failure = io_failure("TLS", &error);
-    // Require a complete handshake for `CertRule::Trusted`, because anybody can present a copied
-    // certificate.
+    // For `CertRule::Trusted`, the certificate alone is not enough, because anybody can present a
+    // copy. Only a complete handshake proves that the server has the private key.
     let is_certificate_usable = certificate.is_some() && rule != CertRule::Trusted;
     if is_certificate_usable && failure.why == FailureKind::Unsupported {
         if is_last {

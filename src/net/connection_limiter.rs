@@ -125,7 +125,8 @@ impl Permit {
         lock(&self.limiter.state).slots.set_idle(self.slot_id, since);
     }
 
-    /// Lets the peer's address use the reserved slots from now on, if it authenticated with a key.
+    /// Records that the peer has authenticated. If it used a key, future connections from its
+    /// address may also use the slots reserved for trusted addresses.
     pub fn record_authenticated(&self, has_key: bool) {
         if has_key {
             lock(&self.limiter.state).slots.trust(self.peer.ip());

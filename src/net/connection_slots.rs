@@ -16,15 +16,17 @@ use crate::model::Mono;
 
 /// Maximum number of trusted addresses that are remembered. This is enough for a large fleet.
 const TRUSTED_MAX: usize = 1000;
-/// How long a connection must be idle before a new connection may evict it, if both source
-/// addresses have about the same number of idle connections. Even a distant peer responds within
-/// this time.
+/// How long a connection must be idle before a new one may evict it. Even a distant peer responds
+/// within this time.
+///
+/// The grace period is waived if the idle connection's address has at least two more idle
+/// connections than the new connection's address.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The slots that are in use, and the addresses that may use the reserved ones.
 #[derive(Debug)]
 pub struct Slots {
-    /// Number of slots available to any address.
+    /// Number of unreserved slots, which any address may use.
     open_max: usize,
     /// Number of additional slots for trusted addresses.
     reserved_max: usize,
@@ -96,7 +98,8 @@ impl Slots {
         }
     }
 
-    /// Acquires a slot from either the reserved or the open pool.
+    /// Acquires a slot from the pool that is reserved for trusted addresses if `is_reserved` is
+    /// set, and otherwise from the pool that is open to all.
     fn acquire_from_pool(
         &mut self,
         is_reserved: bool,

@@ -31,9 +31,11 @@ pub struct TimedStream {
     pub deadline: Mono,
     /// When the last byte was received. Any byte shows that the peer is alive.
     pub last_received: Mono,
-    /// The timeout that this stream last set for reads.
+    /// The read timeout that was last set on the socket, cached to avoid a system call on every
+    /// read.
     read_timeout: Duration,
-    /// The number of bytes that can certainly be written without blocking, and so need no timeout.
+    /// The number of bytes that are guaranteed to fit in the socket's send buffer. Writing this
+    /// much can't block, so it needs no timeout.
     free_capacity: usize,
     has_set_nodelay: bool,
 }
@@ -50,8 +52,8 @@ impl TimedStream {
         }
     }
 
-    /// Wraps a socket to which nothing has been written yet, so that the first writes can skip
-    /// setting a timeout.
+    /// Wraps a socket that has not been written to yet. Its send buffer is empty, so the first
+    /// small writes can't block and need no timeout.
     pub(crate) fn newly_connected(stream: TcpStream, deadline: Mono) -> TimedStream {
         TimedStream { free_capacity: NEW_SOCKET_CAPACITY, ..TimedStream::new(stream, deadline) }
     }

@@ -13,8 +13,8 @@ use crate::model::{Failure, FailureKind, Mono, Sample, Target, micros};
 use crate::net::dial::resolve_allowed;
 use crate::sys::clock;
 
-/// The longest wait for a reply before the next request. It equals TCP's initial retransmission
-/// timeout (RFC 6298).
+/// Maximum time to wait for a reply before sending the next request. This matches TCP's initial
+/// retransmission timeout (RFC 6298).
 const RESEND_AFTER_MAX: Duration = Duration::from_secs(1);
 /// The maximum number of a host's addresses that one probe tries.
 const ADDRESSES_MAX: usize = 4;
@@ -25,7 +25,7 @@ const ADDRESSES_MAX: usize = 4;
 pub(super) struct Attempts<'a> {
     /// The allowed addresses, best first. There is at least one.
     pub addrs: &'a [SocketAddr],
-    /// The number of requests for each address, which is at least one.
+    /// The maximum number of requests to send to each address. Never zero.
     pub rounds: u32,
     pub deadline: Mono,
 }
@@ -42,7 +42,8 @@ pub(super) struct Finding {
     pub failure: Option<Failure>,
 }
 
-/// Returns how long to wait between `count` requests, so that all of them fit before `deadline`.
+/// Returns the delay between consecutive requests, chosen so that `count` requests fit before
+/// `deadline`.
 pub(super) fn resend_interval(count: u32, deadline: Mono) -> Duration {
     (deadline.since(clock::mono()) / count).min(RESEND_AFTER_MAX)
 }
@@ -53,11 +54,11 @@ pub(super) fn timed_out(target: &Target) -> Failure {
     Failure { why: FailureKind::Timeout, text }
 }
 
-/// Resolves the target's host and calls `send` with its addresses. `operation` is the start of a
-/// failure's text, such as `ping printer`.
+/// Resolves the target's host and calls `send` with its addresses. `operation` returns the prefix
+/// for error messages, such as `ping printer`.
 ///
-/// If the probe fails and the name has meanwhile resolved to a different address, the new address is
-/// probed instead.
+/// If the probe fails and the name has meanwhile resolved to a different address, the probe is
+/// repeated with the new address.
 pub(super) fn run(
     request: ProbeRequest<'_>,
     operation: &dyn Fn() -> String,
@@ -69,7 +70,8 @@ pub(super) fn run(
         return Ok(sample);
     }
 
-    // Wait for a fresh DNS lookup only if the probe failed.
+    // Probe again if the target's addresses have changed. Wait for a fresh DNS lookup to find out
+    // only if the probe failed.
     let has_failed = !sample.ok();
     let wait = if has_failed { request.target.timeout / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);

@@ -77,8 +77,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
     };
 
-    // Clear the connect time for other protocols, because managers use it to estimate packet loss
-    // in a way that is only valid for TCP.
+    // Only TCP probes may report a connect time, because managers interpret a delay of about a
+    // second as a lost and retransmitted SYN.
     if !kind.uses_tcp() {
         sample.phases.connect = None;
     }
@@ -89,8 +89,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
     Ok(ProbeOutcome { sample, note })
 }
 
-/// Returns an initial sample, successful and with no attempts, for a probe that starts now and was
-/// due at `due`. The check then fills in its results.
+/// Returns a blank sample (no failure and no attempts yet) for a probe that was due at `due` and
+/// starts now. The check then fills in its results.
 fn start_sample(target: &Target, due: Mono) -> Sample {
     Sample {
         target: target.name.clone(),

@@ -24,7 +24,8 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
     })
 }
 
-/// Sends echo requests to each address in turn, without cancelling those that are still unanswered.
+/// Sends echo requests to the addresses in round-robin order. Earlier requests stay pending while
+/// later ones are sent, so a late reply still counts.
 fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, String> {
     let Attempts { addrs, rounds, deadline } = attempts;
     let interval = datagram::resend_interval(rounds * addrs.len() as u32, deadline);

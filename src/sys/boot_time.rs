@@ -9,13 +9,14 @@ use super::child_process;
 use super::threads::lock;
 use crate::model::{Mono, Wall};
 
-/// The boot time is reread when the wall clock shifts by at least this many milliseconds relative
-/// to the monotonic clock.
+/// The change in the offset between the wall clock and the monotonic clock, in milliseconds, at
+/// which the boot time is reread.
 const SHIFT_MS_MIN: u64 = 400;
 
 /// The boot time that was last read from the kernel.
 struct BootTime {
-    /// The wall time minus the monotonic time when the boot time was read, in milliseconds.
+    /// The offset between the clocks (wall minus monotonic) at the moment the boot time was read,
+    /// in milliseconds.
     offset_ms: u64,
     booted_at: Option<Wall>,
 }

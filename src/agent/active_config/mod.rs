@@ -71,8 +71,8 @@ impl ActiveConfig {
     /// Loads the saved configuration from `dir`, and returns it with its targets.
     ///
     /// If the file is unusable, the error is logged, the file is left in place, and no targets are
-    /// returned. The address filter `reach` applies only to configurations that managers send
-    /// later.
+    /// returned. The saved targets are not checked against the address filter `reach`. It is kept
+    /// for validating configurations that managers send later.
     pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
         let path = dir.join("config.jsonl");
         let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {
@@ -103,8 +103,8 @@ impl ActiveConfig {
         take_over: bool,
         mut text: String,
     ) -> Result<Option<Vec<Target>>, Vec<String>> {
-        // Ignore an empty configuration that belongs to another manager, so that any manager can
-        // replace it.
+        // If the active configuration has no targets and belongs to another manager, treat it as
+        // absent. This lets any manager replace it.
         let current = self
             .revision
             .as_ref()
@@ -115,7 +115,8 @@ impl ActiveConfig {
         }
         let targets =
             config::parse_agent_config(text.as_bytes(), &self.reach).map_err(problem_texts)?;
-        // Modify the text in place, because it may be too large to copy cheaply.
+        // Prepend the revision line in place, because the configuration may be large and expensive
+        // to copy.
         text.insert_str(0, &format!("{}\n", offered.json()));
         text.push('\n');
         files::replace(&self.path, text.as_bytes()).map_err(|error| vec![error.to_string()])?;

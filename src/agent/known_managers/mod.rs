@@ -24,10 +24,11 @@ use crate::sys::files;
 use crate::sys::journal::InFlight;
 use crate::sys::log;
 
-/// Maximum number of managers for which records are retained.
+/// Maximum number of managers that an agent remembers and keeps records for.
 pub const MANAGERS_MAX: usize = 8;
-/// Maximum number of forks per manager. A fork gives records a new epoch ID after the agent's host
-/// is restored from a snapshot. See [`rollbacks`].
+/// Maximum number of forks per manager. A fork is created when the agent's host is restored from a
+/// snapshot: the records written since the snapshot are sent under a new epoch ID. See
+/// [`rollbacks`].
 pub const FORKS_MAX: usize = 100;
 /// Maximum number of managers with read-only keys.
 pub const READERS_MAX: usize = 4;
@@ -42,8 +43,8 @@ struct KnownManager {
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
-    /// The points at which this manager's view of the records switches to a new epoch ID, because
-    /// the agent's host was restored from a snapshot. See [`rollbacks`].
+    /// The points in the record stream after which this manager receives records under a new epoch
+    /// ID. Such a fork occurs when the agent's host is restored from a snapshot. See [`rollbacks`].
     forks: Vec<Fork>,
     /// The manager's progress through the records of each epoch. There is one epoch per run of the
     /// agent, plus one for each snapshot restore.
@@ -59,8 +60,7 @@ struct KnownManager {
 object_fields!(KnownManager: id, name, rights, since_run, has_left or false, forks or Vec::new();
     cursors, last_serial, session, last_contact);
 
-/// The sequence numbers up to which one epoch's records have been sent to a manager and
-/// acknowledged.
+/// How far one epoch's records have been sent to a manager, and how far it has acknowledged them.
 struct Progress {
     /// The serial number of the session that last updated this progress.
     serial: u64,
@@ -70,9 +70,9 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The value of `since_run` for newly added managers. This is the current run's number, or 0 if
-    /// the list of managers was lost, because a seemingly new manager may then have connected
-    /// before.
+    /// The `since_run` to assign to newly added managers. This is normally the current run's
+    /// number. It is 0 if the list of managers was lost, because a manager that looks new may have
+    /// connected during any earlier run.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -130,8 +130,9 @@ impl KnownManagers {
         }
         let is_unresponsive = now.since(known.last_contact).as_secs() >= IDLE_TIMEOUT_S;
         if rights > known.rights {
-            // The manager now uses a key with more rights. Discard its earlier cursors, because
-            // they are outdated or came from an impostor.
+            // The manager now uses a key with more rights. Discard the cursors that were reported
+            // with the read-only key: they are either outdated or came from an impostor using this
+            // manager's ID.
             known.cursors.clear();
         } else if known.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
             let name = &known.name;
@@ -215,8 +216,8 @@ impl KnownManagers {
         }
     }
 
-    /// Handles a manager's `bye` message. A manager that first connected to this process and never
-    /// asked for records is forgotten, so that no records are retained for it.
+    /// Handles a manager's `bye` message. If the manager first connected during this run of the
+    /// agent and never asked for records, it is forgotten, so that no records are retained for it.
     pub fn handle_bye(&mut self, serial: u64) {
         self.known.retain(|known| {
             let is_new = known.since_run == self.since && known.cursors.is_empty();
@@ -248,13 +249,14 @@ impl KnownManagers {
         });
     }
 
-    /// Records that the records of `epoch` up to `seq` were sent to the session's manager.
+    /// Notes that the session's manager has been sent the records of `epoch` up to `seq`.
     pub fn record_sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
         self.update_cursor(serial, epoch, |under_way| under_way.sent = seq);
     }
 
-    /// Updates a manager's position in an epoch. A position that dates from an earlier session is
-    /// first reset to zero.
+    /// Applies `update` to the cursor that tracks which records of `epoch` the session's manager
+    /// has been sent and has acknowledged. A cursor left over from an earlier session is first
+    /// reset to zero.
     fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
@@ -274,7 +276,9 @@ impl KnownManagers {
     }
 
     /// Returns the ranges of a run's records that were sent to managers but not yet acknowledged.
-    /// The list also has an empty range at each point where a snapshot restore started a new epoch.
+    ///
+    /// The list also has an empty range wherever a snapshot restore started a new epoch, so that
+    /// compaction doesn't merge records across that boundary.
     pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
         for known in &self.known {
@@ -307,14 +311,14 @@ impl KnownManagers {
         }
     }
 
-    /// Returns the points at which runs were split for the session's manager after a snapshot
-    /// restore.
+    /// Returns the forks of the manager in session `serial`. A fork is a point at which a run
+    /// continues under a new epoch after a snapshot restore.
     pub fn forks(&self, serial: u64) -> &[Fork] {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
-    /// Returns the original epoch that `epoch` was forked from, and the sequence number of the
-    /// fork. An epoch that is not a fork is its own origin.
+    /// Returns the original epoch that `epoch` was forked from, and the sequence number of the last
+    /// record before the fork. Returns `(epoch, 0)` if `epoch` is not a fork.
     pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -324,12 +328,12 @@ impl KnownManagers {
         (epoch, 0)
     }
 
-    /// Splits an epoch for the session's manager, so that the records after the split get a new
-    /// epoch ID.
+    /// Records a fork for the session's manager. A fork splits an epoch in two, and gives the
+    /// records after the split a new epoch ID.
     ///
     /// # Errors
     ///
-    /// Fails if the manager already has [`FORKS_MAX`] forks.
+    /// Fails if [`FORKS_MAX`] forks are already recorded for this manager.
     pub fn fork(&mut self, serial: u64, fork: Fork) -> Result<(), String> {
         if let Some(known) = self.in_session_mut(serial) {
             if known.forks.len() >= FORKS_MAX {
@@ -355,9 +359,9 @@ impl KnownManagers {
         }
     }
 
-    /// Returns whether the session's manager may be missing records of `run`. A run that ended
-    /// before the manager first connected counts only if some of its records are still in the
-    /// spool.
+    /// Returns whether the manager in session `serial` may be missing records of `run`. If the run
+    /// ended before that manager first connected, it is ignored unless some of its records are
+    /// still in the spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
         let Some(known) = self.in_session(serial) else {
             return false;
@@ -381,11 +385,13 @@ impl KnownManagers {
         Some((last.name.clone(), last.last_contact))
     }
 
-    /// Looks up a manager by name or, to tell apart managers with the same name, by ID.
+    /// Returns the ID of the manager called `name`. `name` may also be an ID, to distinguish
+    /// managers that have the same name.
     ///
     /// # Errors
     ///
-    /// Fails with a message for `--forget` unless exactly one manager matches.
+    /// Fails unless exactly one manager matches. The error message is worded for the `--forget`
+    /// option.
     pub fn find_id(&self, name: &Name) -> Result<Id> {
         let matches: Vec<Id> = self
             .known
@@ -458,7 +464,8 @@ impl KnownManager {
         Some(cursor.under_way.acknowledged)
     }
 
-    /// Returns whether this manager is connected in the session with this serial number.
+    /// Returns whether this manager is connected and its current session has the given serial
+    /// number.
     fn has_session(&self, serial: u64) -> bool {
         self.session.is_some() && self.last_serial == serial
     }

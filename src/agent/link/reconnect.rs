@@ -21,7 +21,8 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// Minimum delay before a reconnection attempt that is made early to test the agent's network.
+/// How often to check, while waiting to reconnect, whether to retry early. The agent retries early
+/// when its network has recovered or needs to be tested.
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
@@ -73,9 +74,9 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     }
 }
 
-/// Sleeps for `delay`, but returns early if the agent finds that its network has recovered, or
-/// wants to test the network by reconnecting. Even a refused connection shows that the network
-/// works.
+/// Sleeps for `delay`, but returns early if the path monitor asks to query the managers. It does so
+/// when the agent's network has recovered, or to test the network. Reconnecting serves as a test,
+/// because even a refused connection shows that the network works.
 fn sleep_until_queried(agent: &Agent, delay: Duration) {
     let until = clock::mono().after(delay);
     let queries = agent.prober.path_summary().queries;

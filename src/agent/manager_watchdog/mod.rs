@@ -60,7 +60,8 @@ impl AlertReceiver {
 /// Decides when to alert that no manager is connected.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// When the last manager disconnected, or `None` if no alert has been sent about it.
+    /// If an alert has been sent because no manager is connected, the time of the last contact with
+    /// one. Otherwise `None`.
     notified: Option<Wall>,
     /// The time since which this host has had a working network but no connected manager.
     online: Option<Mono>,
@@ -202,7 +203,7 @@ fn is_online(
             return true;
         }
     }
-    // With only local targets there is no evidence either way, so assume that the network works.
+    // If all targets are on this host, they say nothing about the network, so assume that it works.
     !has_remote_targets
 }
 

@@ -236,7 +236,8 @@ fn read_keys(files: Vec<PathBuf>) -> Result<Option<Vec<Key>>> {
     Ok(if keys.is_empty() { None } else { Some(keys) })
 }
 
-/// Requires a key for any connection on a non-loopback address, unless `--insecure` is given.
+/// Fails if the agent would listen on or connect to a non-loopback address without a key, unless
+/// `--insecure` is given. Also rejects `--insecure` if the agent has a key.
 fn check_exposure(
     keyed: bool,
     insecure: bool,

@@ -108,7 +108,7 @@ pub struct Check {
     /// Stop reading after this many bytes. 0 means no limit.
     pub bytes_max: usize,
     pub delay: Duration,
-    /// Whether to omit the server's response from the output.
+    /// Whether to omit the server's response from the output (`-j`, `--jail`).
     pub is_jailed: bool,
     pub is_verbose: bool,
 }
@@ -116,7 +116,8 @@ pub struct Check {
 /// The strings that the response must contain.
 #[derive(Debug, Default)]
 pub struct Expectation {
-    /// The strings as written. Each matches either literally or with its escapes decoded.
+    /// The expected strings, as the user wrote them. Each may match either literally or after its
+    /// escape sequences are decoded.
     pub texts: Vec<Word>,
     /// Whether a match must be at the start of the response.
     pub at_start: bool,
@@ -125,8 +126,8 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// Adds an expected string that may appear anywhere in the response. If the protocol expects
-    /// exactly one string by default, the new string replaces that one.
+    /// Adds an expected string, and allows all strings to match anywhere in the response. If the
+    /// protocol has a single default string, the first string that is added replaces it.
     fn add(&mut self, text: Word) {
         if self.at_start && self.texts.len() < 2 {
             self.texts.clear();
@@ -207,7 +208,8 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     Ok(Invocation::Check(Box::new(check)))
 }
 
-/// Returns the line of [`SERVICES`] for an uppercase plugin name. `TCP` must match exactly.
+/// Returns the first line of [`SERVICES`] whose name is a prefix of the uppercase plugin name
+/// `name`. As an exception, the `TCP` line requires an exact match.
 fn find_service(name: &str) -> Option<&'static str> {
     SERVICES.lines().find(|line| match line.split('|').next() {
         Some("TCP") => name == "TCP",
@@ -216,7 +218,7 @@ fn find_service(name: &str) -> Option<&'static str> {
     })
 }
 
-/// Decodes a text field of [`SERVICES`], or returns `None` if it is empty.
+/// Decodes the escape sequences in a field of [`SERVICES`]. Returns `None` if the field is empty.
 fn decode_field(field: &str) -> Option<Word> {
     if field.is_empty() {
         return None;
@@ -224,7 +226,7 @@ fn decode_field(field: &str) -> Option<Word> {
     Some(unescape(field.as_bytes(), true).leak())
 }
 
-/// Returns the default settings for a line of [`SERVICES`].
+/// Creates a check with the default settings in `service`, which is one line of [`SERVICES`].
 fn default_check(service: &str, name: String) -> Check {
     let mut fields = service.split('|');
     let [_, port, tls, expect, quit, send] =

@@ -33,8 +33,9 @@ pub struct CheckResult {
     pub tls: Option<Tls>,
     /// An address that was tried first but did not respond quickly.
     pub slow: Option<SocketAddr>,
-    /// Why the probe failed, or `None` on success. `--refuse` sets the exit status for
-    /// [`FailureKind::Refused`], and `--mismatch` for [`FailureKind::Mismatch`].
+    /// Why the probe failed, or `None` on success. The plugin's exit status for
+    /// [`FailureKind::Refused`] is chosen with `--refuse`, and that for [`FailureKind::Mismatch`]
+    /// with `--mismatch`.
     pub failure: Option<Failure>,
     /// The `--verbose` trace, one step per line. Empty without that option.
     pub steps: String,
@@ -184,8 +185,8 @@ fn should_exchange(
 
     let failure = io_failure("TLS", &error);
     if failure.why != FailureKind::Unsupported {
-        // Report a failed handshake as `Closed`, so that neither `--refuse` nor `--mismatch`
-        // applies to it.
+        // Report a failed handshake as `Closed`, so that its exit status is not affected by
+        // `--refuse` or `--mismatch`.
         return Err(Failure { why: FailureKind::Closed, ..failure });
     }
     let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
@@ -230,8 +231,9 @@ fn receive(
             let is_first = response.is_empty();
             response.extend_from_slice(part);
             let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
-                // As in `check_tcp`, ignore the response's content once it reaches `--maxbytes`.
-                // The check then passes only if the limit was reached in the first chunk.
+                // As in `check_tcp`, stop matching the response once its length reaches
+                // `--maxbytes`. Regardless of the content, the check passes if the first chunk
+                // alone reached the limit, and fails otherwise.
                 Some(is_first)
             } else {
                 match check.wanted.evaluate(&response) {

@@ -38,14 +38,15 @@ const WORKERS_MAX: usize = 8192;
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
-/// How long the only free worker waits for a busy worker to finish before spawning a new thread.
+/// How long the last free worker delays a due probe, in the hope that a busy worker finishes. If
+/// none does, it has to spawn a new thread to replace itself.
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
 /// Delay before retrying after a thread could not be spawned.
 const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum sleep time while there is nothing to probe.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
-/// The stack size of a worker thread. It is enough for a probe, and a smaller stack would save no
-/// memory.
+/// The stack size of a worker thread, which is enough for a probe. A smaller stack would save no
+/// memory, because only the pages that are touched use any.
 const STACK_BYTES: usize = 64 * 1024;
 
 /// Runs probes on schedule and passes their results to the [`Recorder`].
@@ -70,13 +71,13 @@ struct PoolState {
     /// Monitors the agent's own network, and holds back the results of unanswered probes until
     /// their cause is known.
     path: PathMonitor<(Job, Sample)>,
-    /// The change counter of the held-back probe results (`path.held_changes`) when they were last
-    /// saved to disk.
+    /// The value of `path.held_changes` when the held-back probe results were last saved to disk.
     saved_changes: u64,
-    /// The state of the LAN and the internet connection, as last announced to the threads that send
-    /// to managers.
+    /// The state of the LAN and the internet connection when the sender threads (which send records
+    /// to managers) were last notified of a change.
     notified_path: PathSummary,
-    /// When the network monitoring thread will wake if it is not notified.
+    /// When the `path` thread, which monitors the agent's own network, will wake up unless it is
+    /// notified earlier.
     path_wakes_at: Mono,
     /// The targets that are probed at cached addresses because their latest DNS lookup failed.
     unconfirmed: BTreeMap<Name, HostPort>,
@@ -84,8 +85,8 @@ struct PoolState {
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
-    /// Whether any worker has finished a probe since a worker last waited for [`SPAWN_DELAY`]
-    /// instead of spawning a thread.
+    /// Whether any probe has finished since the last [`SPAWN_DELAY`] wait. If none has, the only
+    /// free worker spawns a new thread right away instead of waiting again.
     has_finished: bool,
     /// The lowest number of idle workers since `counted_at`.
     idle_min: usize,
@@ -102,7 +103,7 @@ struct PoolState {
 
 /// The prober's current load, and statistics since the agent started.
 pub struct Load {
-    /// The number of targets.
+    /// The number of rows, which is one for each target that this agent probes.
     pub rows: usize,
     /// The number of worker threads.
     pub workers: usize,
@@ -121,7 +122,7 @@ impl PoolState {
             self.surplus = std::mem::replace(&mut self.idle_min, self.idle.len());
             self.counted_at = now;
         }
-        // Don't exit unless at least one idle worker remains.
+        // Always keep at least one idle worker.
         if self.surplus <= 1 || self.idle.is_empty() {
             return false;
         }
@@ -140,12 +141,12 @@ impl PoolState {
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// Returns the due time of the first upcoming probe for which no idle worker will wake in time.
-    /// Only the next `count` probes (at most two) are considered.
+    /// Finds the first upcoming probe that no idle worker will wake in time to run, and returns its
+    /// due time. Only the next `count` probes (at most two) are considered.
     fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
-            // Count the workers that will be awake when this probe is due. Each earlier probe needs
-            // one of them.
+            // Count the idle workers that will have woken by the time this probe is due. Each probe
+            // that is due before it will occupy one of them.
             let awake = self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count();
             if awake <= earlier_ticks {
                 return Some(tick);
@@ -256,8 +257,10 @@ impl Prober {
             return None;
         }
 
-        // If a probe is already too late to start, report that all workers were busy. If it becomes
-        // too late while this thread sleeps, report a stall instead.
+        // Choose the reason to record for probes that are skipped for being too late. On the first
+        // iteration this worker has only just become free, so the cause is that all workers were
+        // busy. On later iterations it has been sleeping, so the cause is a stall, such as a
+        // suspended host.
         let mut skip_reason = SkipReason::Workers;
         loop {
             let now = clock::mono();
@@ -273,8 +276,8 @@ impl Prober {
                 return Some(job);
             }
             skip_reason = SkipReason::Stall;
-            // Keep a worker waiting for each of the next two scheduled probes, so that one is still
-            // free while the other runs its probe.
+            // Make sure that each of the next two scheduled probes has a worker that will wake in
+            // time for it. One worker is then still free while the other runs the first probe.
             let wakes_at = pool.first_uncovered_tick(2).unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
@@ -368,8 +371,8 @@ impl Prober {
             return;
         }
         if pool.path.summary().findings.down_since().is_some() {
-            // Ignore DNS failures during a network outage. The outage is reported separately, and
-            // its end must not trigger a second alert about name resolution.
+            // Ignore DNS failures during a network outage, which is reported separately. Otherwise
+            // they would trigger a second alert, about name resolution, when the outage ends.
             self.resolver.excuse_failures(address);
         }
         let is_stale = self.resolver.is_stale(address);

@@ -58,8 +58,9 @@ impl PendingFile {
 }
 
 impl Prober {
-    /// Saves the held-back probe results to disk if they have changed. If another worker is already
-    /// saving, this returns immediately and that worker picks up the change.
+    /// Saves the probe results that are held back until their cause is known, if they have changed
+    /// since the last save. If another worker is already saving, this returns immediately and that
+    /// worker picks up the change.
     pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
         while pool.path.held_changes != pool.saved_changes {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
@@ -108,7 +109,9 @@ impl Prober {
         self.carry_out_actions(pool, now);
     }
 
-    /// Updates the network monitor after the list of scheduled targets has been replaced.
+    /// Resets the path monitor's state for each target that was added, changed or removed, and
+    /// updates the shortest probe interval. Call this after replacing the list of scheduled
+    /// targets.
     pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
         let mut shortest_interval = INTERVAL_MAX;
         for (index, target) in pool.schedule.targets().enumerate() {
@@ -118,8 +121,8 @@ impl Prober {
             if !pool.schedule.is_new(index) {
                 continue;
             }
-            // Record the held-back failures of a removed or changed target as they are, because
-            // their cause can no longer be determined.
+            // The target was removed or changed, so the cause of its held-back failures can no
+            // longer be determined. Record them without attributing a cause.
             for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
                 self.recorder.record_result(&job.target, sample, job.started);
             }
@@ -156,7 +159,7 @@ impl Prober {
         }
         if pool.path.summary() != pool.notified_path {
             pool.notified_path = pool.path.summary();
-            // Wake the threads that send to managers, so that they can test their connections or
+            // Wake the sender threads, so that they can test their connections to the managers or
             // report the network's new state.
             self.recorder.spool.bell.notify();
         }
@@ -172,14 +175,14 @@ impl Prober {
         self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
 
-    /// Withdraws the assumption that the internet connection is down, because a manager has
-    /// evidence to the contrary.
+    /// Retracts an internet outage that was only inferred from unresponsive hosts. A manager
+    /// requests this when other agents can't reach the same targets either.
     pub(crate) fn overrule_guess(&self) {
         self.update_path(PathMonitor::overrule_guess);
     }
 
-    /// Returns when the network failed, in the form that is sent to managers: `Wall(0)` if it
-    /// works, and `None` if that is unknown.
+    /// Returns when the network failed, in the form that is sent to managers. The result is
+    /// `Some(Wall(0))` if the network is up, and `None` if its state is unknown.
     pub fn offline_since(&self) -> Option<Wall> {
         let summary = self.path_summary();
         match summary.findings.down_since() {
@@ -205,7 +208,8 @@ fn is_evidence(target: &Target) -> bool {
     !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
-/// Records in the result of an unanswered probe whether the agent's own network was at fault.
+/// If the probe was unanswered, marks in `sample` whether the agent's own network was at fault
+/// (`is_excused`). Other samples are left unchanged.
 fn mark_cause(sample: &mut Sample, is_excused: bool) {
     if !sample.is_unresponsive() {
         return;
@@ -238,8 +242,8 @@ fn wall_at(at: Mono) -> Wall {
     clock::wall().before(clock::mono().since(at))
 }
 
-/// Tells the schedule whether a probe's connection was accepted. If that reveals a connection rate
-/// limit, a hint is added to the probe's failure.
+/// Tells the schedule whether a probe's connection was accepted. If the schedule concludes that the
+/// server is rate limiting connections, appends a hint to the probe's failure message.
 pub(super) fn record_connect_outcome(
     pool: &mut PoolState,
     job: &Job,

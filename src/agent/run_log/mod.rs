@@ -1,7 +1,8 @@
-//! `runs.json`, which records the last sequence number of each run independently of the spool.
+//! The `runs.json` file, which records the last sequence number of each run, separately from the
+//! spool.
 //!
-//! It lets the agent detect missing records if a spool file was removed, or if a manager that was
-//! restored from a backup asks for records that have been deleted.
+//! It lets the agent detect that records are missing. This happens if a spool file was removed, or
+//! if a manager is restored from a backup and asks for records that the agent has already deleted.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,13 +14,14 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::InFlight;
 
-/// Maximum number of agent runs to remember (about 70 KB). Runs with the fewest records are
-/// forgotten first. Managers apply the same limit to the deleted runs that they remember.
+/// Maximum number of runs that the agent remembers. A full list takes about 70 KB, and the runs
+/// with the fewest records are forgotten first. Managers use the same limit for their list of runs
+/// whose records have been deleted.
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);
-/// Maximum number of sent but unacknowledged record ranges to remember per run: two for each
-/// manager.
+/// Maximum number of in-flight record ranges (sent but not yet acknowledged) to remember per run.
+/// This leaves room for two per manager: one sent by this process, and one by an earlier process.
 const IN_FLIGHT_MAX: usize = 16;
 
 /// One run of the agent, from process start to exit.

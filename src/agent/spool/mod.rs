@@ -42,10 +42,11 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
 /// Maximum delay between writing a record and starting its sync.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
-/// Default for how long a successful probe result may wait to be fsynced. It is longer than for
+/// The default maximum delay before a successful probe result is fsynced. It is longer than for
 /// other records, because each sync writes about 8 KiB and wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
-/// Once this many bytes are unsynced, successful results are also synced within [`SYNC_EVERY`].
+/// Once this many bytes are unsynced, even plain records (successful probe results) are synced
+/// within [`SYNC_EVERY`], instead of after their usual longer delay.
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
 /// Delay between attempts to write to a failing disk.
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
@@ -58,7 +59,8 @@ pub struct SpoolOptions {
     pub limit: u64,
     /// Maximum delay between creating a record and writing it.
     pub flush: Duration,
-    /// Maximum delay between writing a successful result and starting its sync.
+    /// Maximum delay between writing a successful probe result and syncing it to disk. Urgent
+    /// records are synced sooner.
     pub sync_plain_every: Duration,
 }
 
@@ -216,15 +218,16 @@ impl Spool {
             return Ok(());
         }
         if follower.next <= durable {
-            // The record's file is missing. If the run still has other segments, report that
-            // another program removed the file.
+            // The record was synced to disk, but its segment file is gone. If the run still has
+            // other segments, assume that another program removed the file. Otherwise assume that
+            // the agent deleted the whole run.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
             let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
         } else {
             let queue = lock(&self.queue);
-            // Read from the queue only if the record is still unwritten. Otherwise the next call
-            // reads it from the file.
+            // The record may have been written to the file since `written` was read. If so, leave
+            // it for the next call, which reads it from there.
             if follower.next > queue.written {
                 follower.read_lines(queue.lines.as_bytes(), until, bytes, now, out);
             }
@@ -237,8 +240,8 @@ impl Spool {
         lock(&self.index).bytes()
     }
 
-    /// Returns the disk error, if writes are failing. If only the creation of new files fails,
-    /// detecting that can take up to a minute.
+    /// Returns the disk error, if writes are failing. If existing files are still writable but new
+    /// ones can't be created, the error can take up to a minute to appear.
     pub fn disk_error(&self) -> Option<String> {
         let queue = lock(&self.queue);
         queue.disk_error.as_ref().or(queue.unsaved.as_ref()).cloned()
@@ -430,7 +433,7 @@ impl Spool {
     }
 }
 
-/// Performs a binary search of `runs`, which must be sorted by ordinal number and epoch.
+/// Binary-searches `runs`, which must be sorted by `(order, epoch)`.
 fn find_run(runs: &[RunPart], order: u64, epoch: Epoch) -> std::result::Result<usize, usize> {
     runs.binary_search_by_key(&(order, epoch), |run| (run.order, run.range.epoch))
 }

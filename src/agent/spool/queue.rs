@@ -11,8 +11,8 @@ use crate::model::{Mono, Wall};
 use crate::sys::clock;
 use crate::sys::journal::gap_line;
 
-/// Maximum size of one write. A write starts immediately once this much is queued. The limit
-/// matters after a disk failure, when the whole queue might not fit on the disk.
+/// Maximum size of one write. A write starts as soon as this many bytes are queued. Writing in
+/// batches lets a backlog drain after a disk failure, even if there isn't room for all of it.
 pub const BATCH_BYTES: usize = 32 * 1024;
 /// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
@@ -49,7 +49,7 @@ pub struct Queue {
     /// If the newest records were dropped because the queue is full, their sequence numbers and the
     /// time at which the first one was dropped.
     overflow: Option<(SeqSpan, Wall)>,
-    /// The number of records dropped since the start.
+    /// The number of records dropped during this run because the queue was full.
     pub dropped: u64,
 }
 
@@ -94,8 +94,8 @@ impl Queue {
         }
     }
 
-    /// Returns the last record that may be sent. Records must be written before they are sent,
-    /// unless the disk is failing.
+    /// Returns the sequence number of the last record that may be sent. A record must be written to
+    /// disk before it is sent, unless the disk is failing.
     pub fn ready(&mut self) -> u64 {
         let must_be_written = self.disk_error.is_none();
         self.ready = self.ready.max(if must_be_written { self.written } else { self.last });
@@ -128,7 +128,8 @@ impl Queue {
         self.is_urgent = true;
     }
 
-    /// Replaces the lines up to record `last` with `summary`. All of these lines must be unwritten.
+    /// Replaces the lines up to record `last` with `summary`. None of these lines may have been
+    /// written to disk yet.
     pub fn summarise(&mut self, last: u64, summary: &str) {
         let (_, bytes) = self.lines_through(last);
         self.lines.replace_range(..bytes, summary);
@@ -160,7 +161,7 @@ impl Queue {
         (count, bytes)
     }
 
-    /// Adds a gap for the records that were dropped while the queue was full.
+    /// Writes a gap record in place of the records that were dropped while the queue was full.
     fn end_overflow(&mut self) {
         if let Some((span, at)) = self.overflow.take() {
             self.write(span, at, &Body::Gap { first: span.first, why: GapReason::Disk });

@@ -4,10 +4,11 @@
 //! enough, the oldest segments are dropped.
 //!
 //! If other programs fill the disk, the stored records are kept, and new records wait in memory. To
-//! preserve the new records across a restart, a summary of them is periodically written over a
-//! **reserve**: a file that was allocated while there was space. The next start turns the reserve
-//! into a segment. Older records are deleted only if even the summary doesn't fit. A run that has
-//! no reserve available waits an hour before deleting any.
+//! preserve the new records across a restart, a summary of them is periodically written to a
+//! **reserve**: a file that was preallocated while there was space. At the next start, the reserve
+//! becomes a segment. Older records are deleted only if even the summary doesn't fit. If no reserve
+//! is available, they are not deleted during the first hour of the run, so that a crash loop
+//! doesn't delete a segment on every start.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -28,23 +29,25 @@ use crate::sys::log;
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// The number of reserves: files that are preallocated to hold a summary of new records when the
-/// disk is full. Each run that ends on a full disk uses up one.
+/// The number of reserve files. These are preallocated so that a summary of new records can be
+/// saved even when the disk is full. Each run of the agent that ends while the disk is full uses up
+/// one.
 const RESERVES: usize = 4;
-/// Maximum size of a preallocated reserve file. Up to this limit, a reserve is a quarter of the
-/// size of a segment.
+/// Maximum size of a preallocated reserve file. Each file is a quarter of the segment size, capped
+/// at this value.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
-/// Minimum delay between writes to a preallocated reserve file. To reduce wear on flash storage,
-/// the delay is also at least one second per 2 KB written.
+/// Minimum delay between writes to a preallocated reserve file. To reduce wear on flash storage, a
+/// large write extends the delay to one second for every 2 KB written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
 /// Maximum size of a file into which several summaries are merged. Merging saves space because
 /// every file occupies whole disk blocks.
 const MERGED_BYTES_MAX: usize = 32 * 1024;
-/// Minimum time between deletions of old records on a full disk, because other programs may take
-/// the freed space.
+/// Minimum time between deletions of old records to make room on a full disk. Other programs may
+/// take the freed space, so deleting without a pause could empty the spool for no gain.
 const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
-/// The terminator that is written after the records in a preallocated reserve file. It makes
-/// readers skip the remainder of any older line that was partly overwritten.
+/// The terminator that is written after the records in a preallocated reserve file. It looks like
+/// the start of a header line, so readers skip it along with the remainder of any partly
+/// overwritten line.
 const END: &str = "{\"base\":";
 
 /// The spool's size limits, and its preallocated files for use on a full disk.
@@ -59,9 +62,10 @@ pub(super) struct SpaceLimits {
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
-    /// Until this time, old records are not deleted from a full disk, even if no preallocated
-    /// reserve file is available. Without this delay, a crash loop would delete one segment per
-    /// start, because each restart resets `next_sacrifice`.
+    /// The end of the grace period after startup. Until then, the lack of a preallocated reserve
+    /// file is no reason to delete old records from a full disk. Otherwise, an agent in a crash
+    /// loop would delete a segment on every start, because restarting resets the deletion timer
+    /// (`next_sacrifice`).
     grace_until: Mono,
 }
 
@@ -69,8 +73,10 @@ fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
     (1..=RESERVES).map(|number| data.join(format!("reserve.{number}")))
 }
 
-/// Recovers the records that earlier runs wrote to preallocated reserve files on a full disk. A
-/// reserve becomes a segment if it holds the only copy of its records, and is otherwise erased.
+/// Recovers the records that earlier runs wrote to preallocated reserve files while the disk was
+/// full. A reserve file becomes a segment if it holds the only copy of its records, and is erased
+/// otherwise.
+///
 /// Returns whether a segment was added, in which case `index` is out of date.
 pub(super) fn recover(data: &Path, index: &Index) -> bool {
     let mut recovered = false;
@@ -85,8 +91,8 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
     recovered
 }
 
-/// Returns the header of the reserve file at `path` if the file holds records that are newer than
-/// its run's last segment.
+/// Returns the header of the reserve file at `path` if the file holds the only copy of some
+/// records. That is the case if its records go beyond the last segment of the same run.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
@@ -100,11 +106,12 @@ fn is_blank(path: &Path) -> bool {
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
 }
 
-/// Overwrites a whole reserve file with filler. If the write fails, the file stays out of use until
-/// the next start.
+/// Overwrites a whole reserve file with filler. If the write fails, the file is not used again
+/// until the agent restarts.
 ///
-/// Record lines don't identify their run. If a later run wrote a shorter summary to the file, any
-/// old lines after that summary would be mistaken for records of the later run.
+/// The whole file must be erased because records don't identify their run. Otherwise, if a later
+/// run wrote a shorter summary to the file, the leftover lines would be mistaken for that run's
+/// records.
 fn erase(path: &Path) {
     let Some(stamp) = files::stamp(path) else {
         return;
@@ -114,8 +121,8 @@ fn erase(path: &Path) {
 }
 
 impl SpaceLimits {
-    /// Computes the limits for a spool in `data`. On a small disk, the limit is lower than
-    /// `allowed`.
+    /// Computes the limits for a spool in the directory `data`. The size limit is `allowed` bytes
+    /// or three quarters of the disk, whichever is smaller.
     pub fn new(data: &Path, allowed: u64) -> SpaceLimits {
         let limit = files::disk_quota(data, allowed);
         let segment_bytes =
@@ -184,8 +191,9 @@ impl Spool {
     /// Writes a summary of the queued records to the preallocated reserve file. If the queue is
     /// more than half full, the summary also replaces the queued records.
     ///
-    /// Returns whether both the file and the queue have space left. Shortly after startup (until
-    /// `grace_until`), a missing file counts as having space.
+    /// Returns true if the summary fit in the file and the queue is now at most half full. During
+    /// the grace period after startup (until `grace_until`), only the queue matters if there is no
+    /// reserve file yet.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -224,10 +232,10 @@ impl Spool {
         }
     }
 
-    /// Appends a segment's summary to the preceding summary file and deletes the segment. Returns
-    /// false if there is no such file.
+    /// Appends a segment's summary (`text`) to the preceding segment, and deletes the original
+    /// segment. Returns false unless the preceding segment exists and has already been compacted.
     ///
-    /// Until the segment is deleted, its records exist twice, and readers skip the duplicates.
+    /// Between the two steps, both files cover the same records. Readers skip the duplicates.
     fn merge_summary(&self, segment: &Segment, text: &str) -> Result<bool> {
         let SegmentHeader { epoch, last, .. } = segment.base;
         let before = lock(&self.index).locate(epoch, last).cloned();
@@ -257,8 +265,9 @@ impl Spool {
                 Ok(false)
             }
             Some(segment) => {
-                // Segments can overlap after a failed sync. Find the boundaries of the overlapping
-                // ones, because a summary must not span them.
+                // Segments can overlap after a failed sync. Find where other segments start or end
+                // within this one. A summary must not span those points, because a reader may
+                // switch segments there.
                 let edges = index.edges_in(&segment);
                 // Unlock the index first, because summarising is slow.
                 drop(index);
@@ -281,12 +290,16 @@ impl Spool {
         Ok(true)
     }
 
-    /// Replaces a segment with summary records. No summary crosses the boundary of another segment
-    /// (`edges`), and none includes records that are in flight to a manager.
+    /// Compacts a segment by replacing its ordinary results with summary records.
+    ///
+    /// Segments can overlap after a failed sync. `edges` holds the boundaries of those that overlap
+    /// this one, and no summary spans such a boundary. Records that are in flight to a manager are
+    /// not summarised.
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
         boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
-        // To save space, don't preserve the exact times at which isolated failures ended.
+        // Pass 0 so that isolated failures don't start new summary entries. This saves space, but
+        // loses the exact times of recovery.
         let text = compact(segment, &boundaries, 0);
         if let Some(text) = &text {
             if self.merge_summary(segment, text).unwrap_or(false) {
@@ -294,9 +307,9 @@ impl Spool {
             }
             shrink(&segment.path, text)?;
         }
-        // A segment that can't be read or doesn't shrink is still marked as compacted, so that it
-        // is dropped sooner. After a write error, the segment is not marked, and compaction is
-        // retried after the next successful sync.
+        // Mark the segment as compacted even if it couldn't be read or didn't shrink, so that it
+        // gets dropped rather than retried. A write error returns early above and leaves it
+        // unmarked, so compaction is retried after the next successful sync.
         lock(&self.index).mark_compacted(segment, text.as_deref())
     }
 }

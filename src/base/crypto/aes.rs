@@ -8,12 +8,13 @@ pub type Block = [u8; 16];
 /// The number of blocks that are encrypted at once.
 pub const BLOCKS: usize = 16;
 
-/// One row of the AES state of all blocks, as eight bit planes. Bit `16 * column + block` of word
-/// `i` is bit `i` of that column's byte in that block.
+/// One row of the AES state for all 16 blocks, stored as eight bit planes. Word `i` holds bit `i`
+/// of each byte, at bit position `16 * column + block`.
 type Slices = [u64; 8];
 /// The bitsliced state: the four rows of all blocks.
 type Sliced = [Slices; 4];
-/// Bitsliced elements of GF(16), as polynomials in z modulo z^4 + z + 1.
+/// Bitsliced elements of GF(16), each of which represents half a byte in the S-box. They are
+/// polynomials in z, modulo z^4 + z + 1.
 type Half = [u64; 4];
 
 pub struct Aes {
@@ -135,8 +136,8 @@ fn substitute(&[a, b, c, d, e, f, g, h]: &Slices) -> Slices {
     let y = [a ^ b ^ g, c ^ d ^ g ^ h, c ^ e ^ h, b ^ c ^ g ^ h];
     let sum = |a: Half, b: Half| [a[0] ^ b[0], a[1] ^ b[1], a[2] ^ b[2], a[3] ^ b[3]];
     let both = sum(x, y);
-    // Inverting a byte requires dividing by its norm. `square` is the term of the norm that depends
-    // only on `x`.
+    // Inverting a byte requires dividing by its norm, `y * (x + y) + x^2 * (z^3 + z^2 + z)`.
+    // `square` is the second term.
     let square = [x[1] ^ x[2], x[0], x[0] ^ x[1] ^ x[3], x[0] ^ x[1]];
     let inverse = inverse(sum(product(y, both), square));
     let [e, f, g, h] = product(x, inverse);

@@ -32,9 +32,9 @@ impl<const N: usize> PrimeField<N> {
         }
         let inverse = inverse.wrapping_neg();
         let mut field = PrimeField { prime, inverse, one: small(0), square: small(0) };
-        // Compute R * R modulo the prime. Start at the highest power of two below the prime, double
-        // it until it reaches 2^N * R (passing R on the way), and then apply six Montgomery
-        // squarings.
+        // Compute R * R modulo the prime. Start at the highest power of two below the prime and
+        // double it up to 2^N * R, saving R on the way. That is 2^N in Montgomery form, so six
+        // squarings give 2^(64 * N) = R in Montgomery form, which is R * R.
         let mut power = small(0);
         let mut count = bit_len(&prime) - 1;
         power[count / 64] = 1 << (count % 64);
@@ -119,7 +119,8 @@ impl<const N: usize> PrimeField<N> {
         subtract_limbs(limbs, self.prime).1 != 0
     }
 
-    /// Subtracts the prime unless the number is already less than it. `top` is the carry limb.
+    /// Reduces a number by subtracting the prime once, unless the number is already less than the
+    /// prime. `top` is the carry: the number's extra limb above `limbs`.
     const fn reduced(&self, limbs: Number<N>, top: u64) -> Number<N> {
         let (difference, borrow) = subtract_limbs(limbs, self.prime);
         select(borrow.wrapping_add(top), limbs, difference)

@@ -47,7 +47,8 @@ pub fn double_scalar_multiply<const N: usize>(
     result
 }
 
-/// Interleaves two scalars into digits for [`double_scalar_multiply`], to be used with two doublings per digit.
+/// Interleaves two scalars into digits for [`double_scalar_multiply`]. Each digit holds two bits of
+/// each scalar, so pass 2 as that function's `doublings`.
 pub fn digits<const N: usize>(numbers: [Number<N>; 2]) -> Vec<u8> {
     let bit_pairs =
         |index: usize| numbers.map(|number| (number[index / 32] >> (index % 32 * 2) & 3) as u8);

@@ -143,10 +143,11 @@ impl Zone {
         text.parse::<Zone>().map(|_| text.to_string())
     }
 
-    /// Parses a POSIX `TZ` rule.
+    /// Parses a POSIX `TZ` rule, and uses the rule as the zone's name.
     ///
-    /// The zone is named after the rule. A rule whose sign is easy to misread, such as `JST-9`, is
-    /// first rewritten in the explicit form that the configuration accepts, such as `<+09>-9`.
+    /// POSIX offsets are positive west of Greenwich, so `JST-9` means UTC+9. If the sign is easy to
+    /// misread, the name is rewritten in the explicit form that the configuration accepts, here
+    /// `<+09>-9`.
     pub fn from_posix_rule(text: &str) -> Option<Zone> {
         let rule = Rule::parse(text)?;
         if rule.is_unambiguous(text) {

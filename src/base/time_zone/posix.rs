@@ -27,8 +27,10 @@ struct Dst {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Transition {
     month: i64,
-    /// The week of the month, where 5 means the last. If this is 0, `day` counts from the first of
-    /// the month; otherwise `day` is a weekday, with 0 for Sunday.
+    /// The week of the month, from 1 to 5, where 5 means the last week. `day` is then a weekday,
+    /// with 0 for Sunday.
+    ///
+    /// A `week` of 0 means that `day` is instead a day number, with 1 for the first of `month`.
     week: i64,
     day: i64,
     /// The local time of the transition, in seconds since midnight.
@@ -81,8 +83,8 @@ impl Rule {
             let start_s = dst.start.local(year) - self.standard.seconds;
             let end_s = dst.end.local(year) - dst.offset.seconds;
             for (from_s, offset) in [(start_s, &dst.offset), (end_s, &self.standard)] {
-                // If DST lasts all year, it ends and restarts at the same instant. The range is
-                // inclusive so that the restart wins.
+                // If DST lasts all year, it ends and restarts at the same instant. The range
+                // includes `latest.from_s` so that the restart overrides the end.
                 if (latest.from_s..=at_s).contains(&from_s) {
                     latest = Era { from_s, offset };
                 }

@@ -161,8 +161,9 @@ pub fn parse_seconds(text: &str) -> Option<Duration> {
     if digits.is_empty() || digits.bytes().any(|b| !b.is_ascii_digit()) {
         return None;
     }
-    // Move the decimal point to the microseconds position by truncating the digits or padding them
-    // with zeros. A shift of more than 20 places would overflow `u64` anyway.
+    // Convert to microseconds by shifting the decimal point: keep the first `places` digits,
+    // padding with zeros if there are too few. Limit the shift to 20 places, because a larger one
+    // would overflow `u64` anyway.
     let places = exponent.parse::<i32>().ok()?.saturating_add(whole.len() as i32 + 6);
     let places = places.clamp(0, whole.len() as i32 + 20) as usize;
     let us = format!("0{digits:0<places$.places$}").parse().unwrap_or(u64::MAX);

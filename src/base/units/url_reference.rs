@@ -42,7 +42,7 @@ impl HttpUrl {
         let end = rest.iter().position(|byte| b"/?".contains(byte)).unwrap_or(rest.len());
         let authority = String::from_utf8_lossy(&rest[..end]);
         let host = authority.rsplit('@').next().unwrap_or_default();
-        // An empty port stands for the default one (section 3.2.3).
+        // An empty port, as in `host:`, means the default port (RFC 3986, section 3.2.3).
         let host = host.strip_suffix(':').unwrap_or(host);
         let origin = format!("{}://{host}", if is_secure { "https" } else { "http" });
         let root: HttpUrl = origin.parse().map_err(|_| JoinError::InvalidHost)?;

@@ -46,7 +46,7 @@ pub struct Incident {
 
 object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 
-/// The monitoring state as one alert receiver sees it.
+/// The inputs that one alert receiver uses to decide when to report targets that can't be checked.
 pub(super) struct Observer<'a> {
     /// The targets that agents can't check, limited to those that the receiver is subscribed to and
     /// that no other alert already explains.
@@ -70,7 +70,7 @@ pub(super) struct Review {
     pub agents: BTreeMap<Name, AgentReview>,
     /// Whether the stored incidents were modified and must be saved, even if no message is sent.
     pub has_edited: bool,
-    /// When the next alert about a target that can't be checked becomes due.
+    /// When the next "target can't be checked" alert is due.
     pub next_at: Option<Wall>,
 }
 
@@ -201,8 +201,9 @@ impl AgentReview {
         self.opened.iter().chain(&self.ongoing)
     }
 
-    /// Returns `Trouble` if the agent has an open incident, and `Fine` otherwise. Returns `None` if
-    /// there is nothing new to report and all affected targets are muted.
+    /// Returns the agent's condition: `Trouble` if it has an open incident, and `Fine` otherwise.
+    /// Returns `None` instead of `Trouble` if no incident has just opened or ended and all affected
+    /// targets are muted.
     pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();

@@ -1,16 +1,16 @@
 //! Decides when a change in the condition of a target, certificate or agent becomes an event.
 //!
-//! Each of these subjects has a last announced condition, and an event is emitted whenever the
-//! current condition differs from it. A certificate is a separate subject, and never affects
-//! whether its target is up. Two rules prevent false or excessive alarms.
+//! For each of these subjects, an event is emitted whenever its current condition differs from the
+//! one that was last announced. A certificate is a separate subject, and never affects whether its
+//! target is up. Two rules prevent false or excessive alarms.
 //!
 //! First, the announcement of a new outage is delayed briefly while the evidence is incomplete.
 //! Probes are not synchronized, so a target's failure may be detected before that of its dependency
 //! or of the agent's uplink. And just after startup, an agent that can reach the target may not
 //! have reported yet.
 //!
-//! Second, the outages of a flapping target are not announced individually. Its next outage is
-//! announced, and it then counts as down until it is stable again.
+//! Second, once a target is flapping, only one more outage is announced. The target then counts as
+//! down until it is stable again.
 
 use std::time::Duration;
 
@@ -25,8 +25,8 @@ use crate::model::alert::{Change, Subject};
 use crate::model::maintenance::Span;
 use crate::model::{Certificate, Wall};
 
-/// Maximum time to delay announcing a target's outage while its cause may be a failure of the
-/// agent's uplink or of a target that it depends on.
+/// Maximum time to delay announcing a target's outage while it is unclear whether the real cause is
+/// the agent's uplink or one of the target's dependencies.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
 /// Maximum time to wait for an agent's first report on a target.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
@@ -85,10 +85,11 @@ pub(super) struct AnnouncedTarget {
     pub held_since: Option<Wall>,
     /// The most recent finished outages, in order of discovery.
     pub finished_outages: Vec<FinishedOutage>,
-    /// Whether the target still awaits its first evaluation since the fleet was loaded.
+    /// Whether the target has not been evaluated since the fleet was loaded.
     ///
-    /// Finished outages found in that evaluation trigger no notification. They may be artifacts of
-    /// removing an agent, whose successful results then no longer count.
+    /// Past outages found in the first evaluation trigger no notification, because they may be
+    /// spurious. For example, once an agent is removed its successful results no longer count, so
+    /// the target can appear to have been down.
     pub is_new: bool,
     /// When the target's state became stale or unknown, or `None` if the state is known.
     pub lost_at: Option<Wall>,
@@ -96,7 +97,9 @@ pub(super) struct AnnouncedTarget {
     pub visible_at: Wall,
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
-    /// The periods within the target's outages that don't count as downtime, oldest first.
+    /// The parts of the target's outages that don't count as downtime, oldest first. These are
+    /// periods in which its state was not known, and maintenance windows that are excluded from
+    /// uptime.
     pub gaps: Vec<Span>,
 }
 
@@ -133,8 +136,8 @@ impl Board {
 
     /// Returns the current condition of a target.
     ///
-    /// Returns `None` if the target's state is unknown, or if it is flapping and its announced
-    /// outage is therefore still treated as ongoing.
+    /// Returns `None` if the target's state is unknown. Also returns `None` if the target is up but
+    /// still flapping after an announced outage, because that outage is treated as ongoing.
     pub(super) fn target_condition(&self, target: TargetNo, now: Wall) -> Option<TimedCondition> {
         let timeline = self.verdicts.target(target);
         // Return `None` if the target is stale, unknown or unreachable.
@@ -178,8 +181,9 @@ impl Board {
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns the target's state, based only on reliable evidence. An agent that sees the target
-    /// down is ignored if its latest probe succeeded, or if its failures may have another cause.
+    /// Returns the target's state, based only on reliable evidence. An agent's report that the
+    /// target is down is ignored if the agent's latest probe succeeded, or if an outage of its
+    /// uplink or of one of the target's dependencies could explain the failures.
     fn certain_state(&self, target: TargetNo) -> State {
         let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
             State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
@@ -215,8 +219,8 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the targets that test the uplink of the agent in `row`. Returns none if the target
-    /// in `row` is a heartbeat check, because an uplink outage doesn't suppress its failures.
+    /// Returns the anchors of `row`'s agent, which are the targets that test its uplink. The list
+    /// is empty for a heartbeat check, whose failures are not suppressed by an uplink outage.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -245,13 +249,13 @@ impl Board {
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
-            // When the agent lost its network, according to its own report. The time is zero if the
-            // agent is online, and `None` if that is unknown.
+            // The time at which the agent reports having lost its network. `Wall(0)` means that the
+            // agent is online, and `None` means that its state is unknown.
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {
-            // Use the raw timelines, because those from `FleetTimelines::row` themselves depend on
-            // the uplink's state.
+            // Use the timelines as measured. Those from `FleetTimelines::row` mask failures while
+            // the uplink is down, so they depend on the state that is being computed here.
             let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
             let is_up = states.any(|state| state.is_responding() == Some(true));
             (is_up, self.verdicts.uplink_down(agent))

@@ -31,14 +31,13 @@ pub(super) struct DirtySet {
     /// The targets that the next round must evaluate, even if none of their per-agent states has
     /// changed.
     targets: BTreeSet<TargetNo>,
-    /// For each agent-target pair, a timer for the earliest time at which its last result can
-    /// become stale.
+    /// One timer per row, set to the earliest time at which the row's last result can become stale.
     stale: BTreeSet<(Wall, RowNo)>,
-    /// For each target, a timer that fires when its next certificate expiry warning or partial
-    /// outage announcement is due.
+    /// For each target, when to re-evaluate it because a certificate expiry warning or the
+    /// announcement of a partial outage becomes due.
     steps: BTreeSet<(Wall, TargetNo)>,
-    /// The silences and maintenance windows that were active in the last round, or `None` if they
-    /// must be applied again.
+    /// The silences and maintenance windows that were active in the last evaluation round. `None`
+    /// forces the next round to recompute which targets and agents are muted.
     muted: Option<Vec<(Cause, Vec<Pattern>)>>,
     /// The targets that have an announced problem, including certificate problems and partial
     /// outages.
@@ -69,8 +68,8 @@ impl Board {
         }
         let before = self.last_event();
         self.run_round(now, muted);
-        // Run the consistency check only occasionally. It rebuilds the dirty set, so running it in
-        // every round would hide bugs in the timers.
+        // Run the consistency check only occasionally. It re-evaluates everything, so running it in
+        // every round would hide bugs in the timers that trigger re-evaluation.
         #[cfg(test)]
         if now.0 / 1_000 % 5 == 0 {
             self.check_round(now, muted);
@@ -93,8 +92,8 @@ impl Board {
         !self.dirty.rows.is_empty()
     }
 
-    /// Returns the earliest time at which an evaluation round could find a change without new
-    /// input, or `None` if the very next round could.
+    /// Returns the time until which evaluation can be skipped, provided that no new input arrives.
+    /// Returns `None` if an evaluation is needed now.
     pub fn idle_until(&mut self) -> Option<Wall> {
         if !self.dirty.targets.is_empty() || self.has_changes() {
             return None;
@@ -107,8 +106,8 @@ impl Board {
             }
         }
 
-        // Postpone the staleness timers whose targets have received newer results in the meantime,
-        // so that the first timer in the queue is accurate.
+        // A staleness timer would fire too early if its row has received a newer result since it
+        // was set. Reschedule such timers until the first one in the queue is accurate.
         while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
             row.stale_timer_at = Wall(0);

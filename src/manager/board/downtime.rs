@@ -13,12 +13,13 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall};
 
-/// Maximum number of periods per target that can be excluded from its downtime. The oldest are
+/// Maximum number of gaps (periods that don't count as downtime) to keep per target. The oldest are
 /// dropped first.
 const GAPS_MAX: usize = 256;
 
 impl Board {
-    /// Updates the list of periods within a target's outages that don't count as downtime.
+    /// Updates a target's gaps: the parts of its outages that don't count as downtime, such as
+    /// unmeasured time and excluded maintenance windows.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         let timeline = self.verdicts.target(target);
         let known = &self.targets[target].gaps;
@@ -29,8 +30,8 @@ impl Board {
             timeline.changes.iter().find(|(_, state)| state.is_responding().is_some());
         let Some((first_result, _)) = first_result else { return };
 
-        // The timeline is complete from `horizon` on. Recompute the unmeasured periods after that
-        // point, because late results may have filled some of them.
+        // The timeline is complete from `horizon` on, so recompute the gaps after that point.
+        // Results that arrived late may have filled some of them.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in known.iter().filter(|gap| gap.from < horizon) {
@@ -52,14 +53,15 @@ impl Board {
         }
     }
 
-    /// Returns how many milliseconds of `span` don't count as downtime of `target`.
+    /// Returns how many milliseconds of `span` are excluded from `target`'s downtime, because they
+    /// were unmeasured or fell in an excluded maintenance window.
     pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
         let Some(target) = self.plan.target_index(target) else { return 0 };
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// If `change` ends a down or slow period, subtracts unmeasured time and excluded maintenance
-    /// windows from that period's duration.
+    /// If `change` ends a down or slow period, records how much of that period doesn't count as
+    /// downtime. These gaps are unmeasured time and excluded maintenance windows.
     pub(super) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return change };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)

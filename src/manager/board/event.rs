@@ -30,7 +30,7 @@ const ENDED_MAX: usize = 64;
 /// How long to wait, after one agent has connected, for other agents to connect and deliver their
 /// backlogs.
 const OTHERS_WITHIN: Duration = Duration::from_secs(60);
-/// Maximum total number of finished outages kept for removed targets.
+/// Maximum number of finished outages kept in total for targets that have left the fleet.
 const LEFT_MAX: usize = 1_000;
 /// Maximum length of an event's text in bytes. The text may include input from an agent.
 const EVENT_LEN_MAX: usize = 2_000;
@@ -63,8 +63,8 @@ pub struct SavedAnnouncements {
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The time of the last fleet file edit that the saved target names reflect. Later renames must
-    /// be applied when the state is restored.
+    /// The time of the fleet file edit from which the saved target names were taken. If targets
+    /// were renamed after that edit, the names must be updated when the state is restored.
     pub named_at: Option<Wall>,
     /// The periods within each target's outages that don't count as downtime, as `(start, end)`
     /// pairs.
@@ -248,8 +248,8 @@ impl Board {
         recorded.until = outage.until;
     }
 
-    /// Records a target's newly finished outages. Returns whether any could not be recorded yet
-    /// because an agent is still delivering its backlog.
+    /// Records a target's newly finished outages. Returns `true` if some of them can't be recorded
+    /// yet, for example because an agent is still delivering its backlog.
     pub(super) fn record_finished_outages(
         &mut self,
         target: TargetNo,
@@ -268,8 +268,8 @@ impl Board {
         !pending.is_empty()
     }
 
-    /// Returns whether a finished outage can be recorded now, which is the case if any of the
-    /// following is true:
+    /// Returns whether a finished outage can be recorded without waiting for more records. This is
+    /// the case if any of the following is true:
     ///
     /// - No future records can change it.
     /// - It was already announced.
@@ -284,8 +284,9 @@ impl Board {
             || self.is_suppressed(target, outage)
     }
 
-    /// Returns whether an outage should trigger no notification, because the target was flapping or
-    /// because [`AnnouncedTarget::is_new`] is set.
+    /// Returns whether an outage should trigger no notification. This is the case if the target was
+    /// flapping, or if this is its first evaluation since the fleet was loaded
+    /// ([`AnnouncedTarget::is_new`]).
     fn is_suppressed(&self, target: TargetNo, outage: &Span) -> bool {
         self.targets[target].is_new || self.verdicts.target(target).flapped_before(outage.from)
     }
@@ -312,7 +313,8 @@ impl Board {
         outages.push(ended);
     }
 
-    /// Announces the end of the previously announced outage if the target is already in a new one.
+    /// If the target has recovered from its announced outage but is already down again, announces
+    /// that recovery.
     pub(super) fn announce_previous_recovery(&mut self, target: TargetNo, now: Wall) {
         let timeline = self.verdicts.target(target);
         if timeline.state() != State::Down || timeline.flapping(now).is_some() {
@@ -333,8 +335,8 @@ impl Board {
     }
 
     /// Returns whether older results for the target may still arrive. This is the case while one of
-    /// its agents is delivering a backlog, and shortly after one has connected, as others may
-    /// follow.
+    /// its agents is delivering a backlog. It is also the case shortly after one of them connects,
+    /// because the others may be about to connect with backlogs of their own.
     fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
         let mut agents = self.plan.rows_of(target).map(|row| &self.agents[self.plan.agents[row]]);
         agents.any(|agent| match &agent.link {

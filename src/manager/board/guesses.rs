@@ -14,8 +14,8 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// If at least this many targets fail for two agents at once, the targets are blamed rather than
-/// either agent's internet connection.
+/// Minimum number of targets that must fail for both of two agents before the failures are blamed
+/// on the targets, rather than on an agent's internet connection.
 const SHARED_MIN: usize = 2;
 /// How often to check whether results from other agents disprove an agent's suspicion that its
 /// internet connection is down.
@@ -64,8 +64,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the agents that must be notified now that they are wrong to suspect an outage of
-    /// their internet connection. Call this in every evaluation round.
+    /// Finds the agents that wrongly suspect that their internet connection is down, and returns
+    /// those that are due to be notified. Call this in every evaluation round.
     pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         let mut overruled = Vec::new();
         for index in AgentNo::all(&self.agents) {
@@ -87,8 +87,11 @@ impl Board {
         overruled
     }
 
-    /// Returns the internet outage that an agent suspects, if any. A suspicion that the manager has
-    /// overruled is still returned as long as the agent has no router to ping.
+    /// Returns the internet outage that an agent suspects, if any.
+    ///
+    /// After the manager overrules a suspicion, the agent stops reporting it. The overruled
+    /// suspicion is still returned for as long as the agent has no router to ping, and so can only
+    /// guess.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {
@@ -111,7 +114,8 @@ impl Board {
         is_recent && !self.is_rehearsal && self.witnesses(index).next().is_some()
     }
 
-    /// Returns the connected agents that are at a different location than this agent.
+    /// Returns the agents that could confirm or disprove this agent's failures: those that are
+    /// connected and at a different location.
     fn witnesses(&self, index: AgentNo) -> impl Iterator<Item = AgentNo> {
         let agent = &self.agents[index];
         AgentNo::all(&self.agents).filter(move |other| {
@@ -120,8 +124,9 @@ impl Board {
         })
     }
 
-    /// Returns whether an agent at another location confirms this agent's failures. Of the targets
-    /// that fail for this agent and that both agents probe, most must fail for the other agent too.
+    /// Returns whether an agent at another location confirms this agent's failures. It does if most
+    /// of the failing targets that it also probes fail for it too, and there are at least
+    /// `SHARED_MIN` such shared failures.
     ///
     /// Only results that arrived after `since` count, because they prove that the other agent
     /// stayed connected.

@@ -52,8 +52,8 @@ pub struct LinkState {
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.
     pub path: Option<PathState>,
-    /// A message that explains why the manager can't store the agent's results and when the problem
-    /// began, or `None` if storage works.
+    /// Why and since when the manager has been unable to store the agent's results, as a message
+    /// for the user. `None` if storage works.
     pub unstored: Option<String>,
     /// The number of targets whose host names can't be resolved, including those that are still
     /// probed at a cached address.

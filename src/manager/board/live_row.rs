@@ -322,8 +322,9 @@ impl LiveRow {
         }
     }
 
-    /// Marks the timelines as changed and clears the dirty flag and the timer, in preparation for a
-    /// full evaluation.
+    /// Prepares the row for a full re-evaluation by marking its timelines as changed. Also clears
+    /// its dirty flag and its staleness timer, so that the row can be queued and the timer set
+    /// again.
     pub fn invalidate(&mut self) {
         self.mark_changed();
         self.is_dirty = false;

@@ -130,7 +130,8 @@ pub struct Board {
     dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
-    /// The sequence number of the last finished outage that was recorded for notification.
+    /// The sequence number of the most recent finished outage to be reported. Muted and suppressed
+    /// outages get no number.
     ended: u64,
     /// The state that was saved before a restart, if any. It is kept here until the first fleet is
     /// set.
@@ -150,19 +151,20 @@ pub struct Board {
     zone: Zone,
     /// The time zones of the groups that have their own.
     group_zones: HashMap<Name, Zone>,
-    /// When the first fleet was set.
+    /// When the board was first given a fleet, or zero until then.
     started_at: Wall,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// When the last conclusive probe result arrived, and the shortest probe interval among the
-    /// targets that have been delivering such results.
+    /// When the last result arrived that showed whether a target is up or down, and the shortest
+    /// probe interval among the targets with such results. Together, they determine when the next
+    /// result is overdue.
     last_usable_result: (Wall, Duration),
     /// Whether the records come from a replay of stored history instead of from live agents.
     pub(crate) is_rehearsal: bool,
     /// The time before which the timelines are incomplete.
     replayed_from: Wall,
-    /// Whether the periods excluded from downtime have changed since [`Board::saved_announcements`]
-    /// was last written to disk.
+    /// Whether any target's `gaps` (the parts of its outages that don't count as downtime) have
+    /// changed since the result of [`Board::saved_announcements`] was last written to disk.
     pub(crate) has_unsaved_gaps: bool,
 }
 
@@ -251,11 +253,11 @@ impl Board {
         }
     }
 
-    /// Applies an agent's record without assuming that it is recent, so it may come from the stored
+    /// Applies a record from an agent. The record need not be recent, and may come from the stored
     /// history.
     ///
-    /// For a probe result, returns the index of its agent-target pair, unless the result is part of
-    /// a backlog and newer results are already known.
+    /// If the record is a probe result, returns the index of its row. Returns `None` for a result
+    /// from a backlog if newer results are already known.
     pub fn replay_record(
         &mut self,
         name: &Name,
@@ -369,9 +371,10 @@ impl Board {
     /// Shifts the stored timestamps to compensate for a step of `by_ms` in the manager's clock, so
     /// that elapsed times stay correct.
     ///
-    /// A forward step doesn't affect timestamps from before the manager started. A host without a
-    /// real-time clock boots with its clock in the past, but the timestamps it saved earlier are
-    /// correct.
+    /// After a forward step, timestamps from before the manager started are left unchanged. Such a
+    /// step typically occurs on a host without a real-time clock, which boots with its clock in the
+    /// past and then corrects it. The timestamps that it saved before the reboot were right all
+    /// along.
     pub fn shift_times(&mut self, by_ms: i64) {
         let since = if by_ms > 0 { self.started_at } else { Wall(0) };
         for row in &mut self.rows {

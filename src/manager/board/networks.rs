@@ -1,4 +1,5 @@
-//! Finds the targets whose address refers to a different device in another agent's network.
+//! Finds targets whose address is ambiguous. For example, `192.168.1.1` is a different device for
+//! agents in different LANs.
 
 use super::origin::Network;
 use super::{Board, LiveAgent, Origin};
@@ -29,9 +30,11 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the targets that are up, but whose address would refer to a different device for a
-    /// new agent that connects from `origin`. Each target is listed with the agents that can
-    /// currently reach it.
+    /// Returns the targets that a new agent connecting from `origin` should not probe, because
+    /// their loopback or private address would refer to a different device there.
+    ///
+    /// Only targets that are up are returned. Each is listed with the agents that can currently
+    /// reach it, so that it can be restricted ("pinned") to them.
     pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
         let mut found = Vec::new();
         if !origin.is_outside() {

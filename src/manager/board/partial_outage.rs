@@ -59,8 +59,9 @@ impl Board {
         (Some(condition.since(since)), (due > now).then_some(due))
     }
 
-    /// Returns the last announced partial outage condition, or `None` if it can't be confirmed, for
-    /// example because the agent that could not reach the target is disconnected.
+    /// Returns the last announced condition of the target's partial outage, if the current results
+    /// still confirm it. Returns `None` otherwise, for example if the agent that could not reach
+    /// the target has disconnected.
     pub(super) fn confirmed_partial_outage(&self, target: TargetNo) -> Option<TimedCondition> {
         let fact = self.targets[target].partial_outage?;
         if self.verdicts.target(target).state().is_responding() != Some(true) {
@@ -86,8 +87,9 @@ impl Board {
         )
     }
 
-    /// Returns the agent-target pairs that see a different certificate than the first agent that
-    /// can connect to the target.
+    /// Returns the target's rows (one per agent) whose certificate differs from the reference
+    /// certificate. The reference is the one seen by the first agent that can connect to the
+    /// target.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
@@ -100,8 +102,8 @@ impl Board {
 /// it.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
-        // Assume that the target may still be down, because agents don't all report at once after a
-        // restart.
+        // After a restart, some agents report later than others. Until this one does, assume that
+        // it may still see the target down.
         State::Unknown => true,
         State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
         _ => false,

@@ -51,8 +51,8 @@ impl Board {
         self.update_unassigned(fleet, now);
     }
 
-    /// Redacts the names of targets, groups and agents that were deleted with `remove --with-data`
-    /// from the event log.
+    /// Redacts the event log, removing the names of targets, groups and agents that were deleted
+    /// with `remove --with-data`.
     fn redact_forgotten(&mut self) {
         for event in &mut self.events {
             let text = self.catalogue.redact(&event.text, event.at);

@@ -10,7 +10,7 @@ use crate::base::units::Host;
 use crate::model::config::Selection;
 use crate::model::{Name, Target};
 
-/// The details of an agent's problems that a receiver may see.
+/// How much an alert receiver may see of an agent's problems.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VisibleTrouble {
     /// The receiver is subscribed to all of the agent's targets, and gets the full message.
@@ -49,15 +49,16 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent may count more unresolved targets than it lists by name. Assume that any selected
-    // target with a host name could be one of the unlisted ones.
+    // The agent's count of unresolved targets can exceed the number that it lists. Assume that any
+    // selected target with a host name could be one of the unlisted ones.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(named.count() as u64);
 
-    // Keep the list of targets that the agent can't check as configured if it includes a selected
-    // target. The list needs no filtering, because the receiver redacts target names itself.
+    // `limitations` lists the targets that the agent can't check as configured. Drop it unless it
+    // includes a selected target. Other targets can stay in the list, because the alert receiver
+    // redacts their names later.
     restricted.limitations.take_if(|limitations| {
         selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
     });

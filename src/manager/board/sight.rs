@@ -33,11 +33,12 @@ pub struct BlindSpot<'a> {
     pub(crate) reason: &'a str,
     /// When the target became stale or unknown.
     pub(crate) since: Wall,
-    /// The earliest time at which the problem may be reported, which is when the grace period has
-    /// expired for all of the target's agents.
+    /// The earliest time at which the problem may be reported. This is when the grace period has
+    /// expired for every agent that probes the target.
     pub(crate) due: Wall,
-    /// The most recent time at which the target was added, was unmuted or had a conclusive result.
-    /// Any notification sent before then was about an earlier problem.
+    /// The last time that the target was added, was unmuted or had a conclusive result. The current
+    /// problem began after this time, so any notification sent before it was about an earlier
+    /// problem.
     pub(crate) fine_at: Wall,
     /// Whether the target can't be checked because of a problem that is already reported for the
     /// agent itself, such as a disconnection or an uplink outage.
@@ -49,7 +50,8 @@ pub struct BlindSpot<'a> {
 pub enum Visibility {
     /// The target's state has been known since this time.
     Visible(Wall),
-    /// The target is stale or unknown, or no agent has confirmed its state yet.
+    /// The manager can't tell the target's state: it is stale or unknown, or no agent has confirmed
+    /// it yet.
     Lost,
     Muted,
     /// The target is no longer in the fleet.
@@ -57,8 +59,8 @@ pub enum Visibility {
 }
 
 impl Board {
-    /// Returns the reason why each stale or unknown target can't be checked, including targets that
-    /// are still in their grace period. Muted targets are omitted.
+    /// Returns the reasons why stale or unknown targets can't be checked. Includes targets that are
+    /// still in the grace period before the problem is reported, but omits muted targets.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
@@ -73,8 +75,8 @@ impl Board {
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
                 due = due.max(diagnosis.due);
-                // When replaying stored history, skip missing results, because they may only mean
-                // that the manager was stopped.
+                // When replaying stored history, don't report a gap in the results as a blind spot
+                // if it could simply mean that the manager was not running.
                 if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
@@ -83,8 +85,8 @@ impl Board {
                 spot.due = due;
             }
         }
-        // Omit targets without an agent when replaying stored history, because the history doesn't
-        // show when a target had no agent.
+        // Report targets that no agent probes, except when replaying stored history, which doesn't
+        // record when a target was unassigned.
         if !self.is_rehearsal {
             spots.extend(self.unassigned_blind_spots());
         }
@@ -94,8 +96,8 @@ impl Board {
     /// Returns whether a gap in a target's replayed history may have a harmless explanation, such
     /// as the manager having been stopped.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // Don't blame a disconnection if the target has no results at all, because it may not have
-        // been in the fleet yet.
+        // A disconnected agent is also inconclusive if it has no results for the target at all,
+        // because the target may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
@@ -123,8 +125,8 @@ impl Board {
         let agent = &self.agents[self.plan.agents[index]];
         let state = self.verdicts.row(index).state();
         let interval = row.current().interval.max(row.target.interval);
-        // Allow no time for a heartbeat check's first result, because its state is known as soon as
-        // its agent has started.
+        // Don't wait for the first result of a heartbeat check, because its state is known as soon
+        // as its agent has started.
         let first_within = if row.target.kind.is_heartbeat() {
             Duration::ZERO
         } else {
@@ -177,8 +179,8 @@ impl Board {
             return self.unassigned_visibility(name);
         };
         let known = &self.targets[target];
-        // Require a report from an agent, because after a restart the state comes only from the
-        // stored history.
+        // After a restart, the target's state is restored from the stored history and may be out of
+        // date. Don't rely on it until an agent has reported on the target.
         let is_confirmed = self.plan.rows_of(target).any(|row| self.rows[row].reported);
         if known.muted.is_some() {
             Visibility::Muted
@@ -189,8 +191,8 @@ impl Board {
         }
     }
 
-    /// If `body` is a probe result or a probe skipped for lack of resources, records that the agent
-    /// is delivering results.
+    /// Records that the agent is delivering results. Does nothing unless `body` is a probe result,
+    /// or reports a probe that was skipped for lack of resources.
     pub(super) fn record_delivery(&mut self, name: &Name, body: &Body, now: Wall) {
         let skipped = match body {
             Body::Result(_) => None,
@@ -242,12 +244,12 @@ impl Board {
         }
     }
 
-    /// Returns whether an agent has reconnected but has delivered no results since, although some
-    /// of its targets are stale.
+    /// Returns whether an agent has reconnected, has not delivered any results since, and has at
+    /// least one stale target.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
-        // Don't wait for results from an agent that has rejected its configuration. Reporting the
-        // rejection explains the missing results better.
+        // Don't wait for results from an agent that has rejected its configuration. The rejection
+        // explains why they are missing, so it is more useful to report that instead.
         let is_ready =
             agent.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
         let is_back = agent.has_condition(Condition::Away) && is_ready;
@@ -290,8 +292,8 @@ impl Board {
         notes
     }
 
-    /// Restarts the grace period for every agent's missing results. Call this after the manager's
-    /// host was asleep or paused.
+    /// Restarts the grace period that each agent has to deliver its results. Call this when the
+    /// manager's host resumes after being suspended or paused.
     pub(super) fn wake(&mut self, now: Wall) {
         self.woke_at = now;
         for agent in &mut self.agents {
@@ -302,7 +304,7 @@ impl Board {
 
 /// The status text for an agent that has reconnected but delivers no results.
 pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
-/// Maximum number of reasons shown for why one agent can't check its targets.
+/// Maximum number of reasons listed per agent to explain why it can't check its targets.
 const NOTES_MAX: usize = 3;
 
 impl LiveAgent {
@@ -311,8 +313,8 @@ impl LiveAgent {
         self.announced.is_some_and(|fact| fact.condition == condition)
     }
 
-    /// Returns whether a notification about the agent's own condition explains why it can't check
-    /// `target`.
+    /// Returns whether the problem already announced for this agent, such as a disconnection,
+    /// explains why it can't check `target`.
     fn explains(&self, cause: Blindness, target: &Name) -> bool {
         let Some(announced) = self.announced else { return false };
         let Some(link) = &self.link else { return false };
@@ -322,13 +324,14 @@ impl LiveAgent {
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A storage problem hides the agent's other problems, because a notification names only
-            // the most severe one. It doesn't explain why a target can't be checked.
+            // A storage problem doesn't explain why a target can't be checked. Any other problem
+            // that would explain it goes unreported, because a notification names only the most
+            // severe one.
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
-            // Missing results are expected if the agent's version is too old to probe the target,
-            // because the target is then left out of its configuration.
+            // If the agent's version is too old to probe the target, the target is left out of the
+            // agent's configuration. That explains why it has no results.
             Condition::Trouble => {
                 cause == Blindness::NoResults && link.caveat_for(target).is_some()
             }

@@ -36,8 +36,8 @@ pub(super) struct LiveSite {
     absences: Vec<Absence>,
     /// The time of the last contact before a disconnection whose cause has not been assessed yet.
     pub lost_at: Option<Wall>,
-    /// The latest disconnection that counts as a site outage with an unknown cause. Cleared when it
-    /// is taken to be written to disk.
+    /// The latest disconnection that counts as a site outage with an unknown cause, if it has yet
+    /// to be handed over for saving.
     unsaved: Option<Span>,
 }
 
@@ -67,8 +67,8 @@ impl LiveAgent {
         let Some((epoch, seq)) = link.backlog_end else { return true };
         match self.newest {
             Some((current, newest)) if current == epoch => newest >= seq,
-            // Fall back to a timeout if the awaited record belongs to another epoch, as happens
-            // after the agent's host is restored from a snapshot.
+            // Sequence numbers from different epochs can't be compared, so fall back to a timeout.
+            // The epochs can differ after the agent's host is restored from a snapshot.
             _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
         }
     }
@@ -134,8 +134,8 @@ impl Board {
         }
 
         if is_announced && length >= RESTART_MAX {
-            // The reconnection was announced before the backlog arrived, so log the cause
-            // separately.
+            // The reconnection was announced before the agent's backlog of records revealed why it
+            // had been disconnected, so log the cause as a separate event.
             if let Some(causes) = describe_causes(&self.site_outages(index, span, now)) {
                 let name = &self.agents[index].name;
                 self.log_event(format!("agent {name} has caught up: {causes}"), now);
@@ -143,15 +143,16 @@ impl Board {
         }
     }
 
-    /// Returns whether a disconnection during `span` was probably caused by the site, although the
-    /// site's timeline shows no outage.
+    /// Returns whether a disconnection during `span` points to a site outage that the site's
+    /// timeline doesn't show. That is the case if the agent paused its probing, or if there is no
+    /// evidence that its internet connection worked or that the problem was on the manager's side.
     fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         let timeline = self.site_timeline(index, now);
         if !timeline.outages_within(span).is_empty() {
             return false;
         }
-        // Check that no records were lost, so that results that the agent had to delete are not
-        // mistaken for a pause in probing.
+        // A gap in the results only shows that probing paused if no records were lost. Otherwise
+        // the agent may have kept probing and had to delete the results.
         let has_all_records = timeline.running.iter().any(|running| {
             running.from <= span.from && span.until <= running.until.after(SIGNIFICANT)
         });
@@ -183,8 +184,8 @@ impl Board {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // Trust the agent's own diagnosis of its internet connection only if it communicates with a
-        // public address, because it can't test the connection otherwise.
+        // The agent can only test its internet connection if it talks to a public address (a target
+        // or the manager). Trust its diagnosis only in that case.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -199,8 +200,8 @@ impl Board {
         })
     }
 
-    /// Returns whether the manager seems to have been asleep or cut off while an agent was
-    /// disconnected during `span`.
+    /// Returns whether the agent's disconnection during `span` seems to have been caused by the
+    /// manager being asleep or offline.
     fn was_manager_away(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         if self.woke_at > span.from {
             return true;
@@ -242,8 +243,9 @@ impl Board {
         SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 
-    /// Describes why an agent was disconnected or had no network before `change`. Returns `None` if
-    /// its site had no outage then.
+    /// Describes the causes of the outages at an agent's site during the period that `change` ends.
+    /// These explain why the agent was disconnected or had no network. Returns `None` if no cause
+    /// is known.
     pub(super) fn describe_site_outage(
         &self,
         index: AgentNo,

@@ -62,8 +62,9 @@ pub struct RowStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OverallStatus {
     pub state: State,
-    /// When the target entered its current state. If the combined timeline doesn't show this, it is
-    /// the most recent time at which one of the agents saw the target enter that state.
+    /// When the target entered its current state. If the combined timeline ends in a different
+    /// state, this falls back to the latest time at which one of the agents saw the target enter
+    /// the current one.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
@@ -86,7 +87,8 @@ pub struct AgentStatus {
     pub link: Option<LinkState>,
     pub uplink_down: Option<Wall>,
     pub has_reported: bool,
-    /// Whether the agent's uplink is down or it has been disconnected for at least [`MIN_DISCONNECTED_TIME`].
+    /// Whether the agent counts as lost: either its uplink is down, or it has been disconnected for
+    /// at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
     /// The share of the agent's recent connections that needed a retransmission.
     pub(crate) loss: Ratio,
@@ -133,8 +135,8 @@ pub struct TargetStatus<'a> {
     /// The duration of the latest probe in microseconds. Only agents that agree with the target's
     /// overall state are considered.
     pub last_us: Option<u64>,
-    /// The kind of failure of the latest probe that agrees with the target's overall state, or
-    /// `None` if the target is responding.
+    /// Why the latest probe failed, or `None` if the target is responding. Only agents that agree
+    /// with the target's overall state are considered.
     pub why: Option<FailureKind>,
     pub text: &'a str,
     /// The target's certificate, or the worst one if its agents see several.
@@ -377,8 +379,9 @@ impl AgentStatus {
         Some(format!("{} packet loss", self.loss.short_percent()?))
     }
 
-    /// Returns whether the agent needs attention. Being disconnected or having a backlog doesn't
-    /// count.
+    /// Returns whether the agent has a problem that needs attention. This doesn't cover
+    /// disconnection, which callers check separately. A backlog of records is not considered a
+    /// problem.
     pub fn needs_attention(&self) -> bool {
         let link = self.link.as_ref();
         self.uplink_down.is_some()

@@ -16,7 +16,8 @@ use crate::model::{Name, Wall};
 /// How long a target may be without an agent before this is reported. The delay allows the fleet
 /// file to be edited in several steps.
 const EDIT_GRACE: Duration = Duration::from_secs(60);
-/// How long a target may wait for an invited agent to be installed before that is reported.
+/// The delay before a target is reported as unassigned, if its agent has been invited but has not
+/// joined yet. This allows time to install the agent.
 const JOIN_GRACE: Duration = Duration::from_secs(3600);
 const NOT_JOINED: &str = "the invited agent has not joined";
 
@@ -60,8 +61,8 @@ impl Board {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns whether a target that no agent probes is lost (can't be checked), muted, or no
-    /// longer in the fleet.
+    /// Returns the visibility of a target that no agent probes: `Muted` if it is muted, `Removed`
+    /// if it has left the fleet, and otherwise `Lost` (it can't be checked).
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,

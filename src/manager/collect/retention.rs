@@ -27,18 +27,18 @@ use crate::sys::journal::{InFlight, compact};
 use crate::sys::log;
 use crate::sys::threads::lock;
 
-/// Approximate number of segments in each agent's share of the history size limit. Only whole
-/// segments can be deleted.
+/// The approximate number of segments into which each agent's share of the history size limit is
+/// divided. Only whole segments can be deleted, so each should be a small part of the share.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum number of isolated probe failures, per target and half hour, that keep their exact end
-/// time when results are compacted into summaries.
+/// Maximum number of isolated probe failures whose exact recovery time is preserved when results
+/// are compacted into summaries. The limit applies to each target in each half hour.
 const SINGLES_MAX: u32 = 12;
-/// How long the disk may stay full before old records are removed to make space for new ones.
-/// Until then, the agents can be expected to hold the new records.
+/// How long the disk may stay full before old records are deleted to make space for new ones. The
+/// agents can be expected to buffer their new records for this long.
 const DISK_FULL_GRACE: Duration = Duration::from_secs(24 * 3600);
-/// Time between segment deletions on a full disk. Segments are deleted one at a time, because other
-/// programs may take the freed space.
+/// Time between segment deletions while the disk is full. Deleting slowly limits how much history
+/// is lost if another program keeps using up the freed space.
 const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The disk usage of one agent, across all IDs that it has connected with.
@@ -79,8 +79,8 @@ impl Shared {
         }
     }
 
-    /// Compacts or deletes records until the histories are within the limit. Call this whenever a
-    /// new segment was started.
+    /// Compacts or deletes records until the total size of all histories is within `history_limit`.
+    /// Call this after starting a new segment.
     pub fn enforce_retention(&self) {
         // Leave space for the segments that are still being written.
         let limit = self.history_limit - self.history_limit / SEGMENTS_PER_SHARE;
@@ -99,13 +99,16 @@ impl Shared {
         Ok(total >= self.history_limit / 2)
     }
 
-    /// Reports that the records of `agent` could not be stored, and frees a segment if the disk has
-    /// been full for a long time. The agent keeps its records in the meantime.
+    /// Reports that the records of `agent` could not be stored. The agent keeps them until they can
+    /// be.
+    ///
+    /// If the disk has been full for a long time, this also frees space by compacting or deleting
+    /// the oldest segment of the largest history.
     pub fn handle_storage_error(&self, agent: &Name, error: &Error) {
         let is_disk_full = error.is_disk_full();
         self.report_failure(if is_disk_full {
-            // Leave the file and agent names out of the message, so that a full disk is logged only
-            // once.
+            // Failures are deduplicated by their text. Omit the file and agent names, so that a
+            // full disk is logged only once.
             format!(
                 "no space left in {}: agents keep their records until space is freed",
                 self.data().display()
@@ -164,8 +167,9 @@ impl Shared {
         Ok(true)
     }
 
-    /// Compacts the oldest uncompacted segment of a history. Returns false if summaries already
-    /// make up half of the history.
+    /// Compacts the oldest uncompacted segment of a history into summaries. Returns false if there
+    /// is no such segment, or if compacted segments already account for at least half of the
+    /// history's size.
     fn compact_oldest(&self, id: Id) -> Result<bool> {
         let slot = self.history(id);
         let found = lock(&slot).as_ref().and_then(History::next_to_compact);

@@ -109,8 +109,8 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
     let file = fleet_file::last_path_file(&data);
-    // Reject anything but a regular file, because opening a named pipe would block. In another
-    // user's directory, `READ` performs this check instead.
+    // Reject anything but a regular file, because opening a named pipe would block. When root reads
+    // another user's directory, leave this check to the `READ` operation below.
     if Owner::controlling(&data).is_none() && !file.is_file() {
         return None;
     }
@@ -122,8 +122,8 @@ fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     }
 }
 
-/// Returns whether root may open a path that `supplier` provided. The file must either belong to
-/// that user, or belong to root and look like a fleet file.
+/// Returns whether it is safe for root to open `path`, which came from the user `supplier`. The
+/// file must either belong to that user, or belong to root and look like a fleet file.
 fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
     if let Some(owner) = Owner::controlling(path) {
         return owner.uid == supplier.uid;
@@ -161,8 +161,9 @@ pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
 
 /// Returns the fleet file that a manager would load at startup.
 ///
-/// Without `--config`, it tries `fleet.json` in the current directory, then the file that was used
-/// last. For root, it finally tries the service's file, as the service may never have started.
+/// Without `--config`, it tries `fleet.json` in the current directory, then the most recently used
+/// file. When run as root, it also falls back to the system service's fleet file, which is not
+/// recorded as used until the service has started once.
 pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     if let Some(path) = args.get("--config") {
         return Ok(PathBuf::from(path));

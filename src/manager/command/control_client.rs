@@ -22,11 +22,12 @@ pub const LOAD: &str = "load";
 pub const FRAME: &str = "frame";
 /// Request for the fleet file's path and the numbers of agents and targets by state.
 pub const SUMMARY: &str = "summary";
-/// Request to check whether an agent without a manager is listening at an address. The response is
-/// the menu command that adds this agent, or empty if there is none.
+/// Request to check whether a free agent (one that no other manager has given targets) is listening
+/// at an address. The response is the menu command that adds this agent, or empty if there is no
+/// such agent.
 pub const FREE_AGENT: &str = "free agent";
-/// Request for the subset of the given patterns that match a removed target or a group with
-/// recorded history.
+/// Request to check which of the given patterns have recorded data. The response lists those that
+/// match either a removed target or a group that has any history.
 pub(crate) const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
 /// been removed from the fleet.

@@ -106,7 +106,8 @@ fn public_address_hint(invitation: &str) -> Option<String> {
     ))
 }
 
-/// Deletes an agent's keys as the owner of the data directory. Used when no manager is running.
+/// Deletes an agent's keys. This runs as the user who owns the data directory, and is used when no
+/// manager is running.
 pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, name| {
     let name = String::from_utf8_lossy(name).parse::<Name>()?;
     invitations::revoke(data, &name).map(|()| None)
@@ -144,8 +145,9 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
 
 /// Removes a revoked agent from the fleet, and returns the message for the user.
 ///
-/// An agent that is the only one assigned to some target stays in the fleet, as a placeholder for a
-/// replacement machine. Removing it would assign that target to every other agent.
+/// If the agent is the only one assigned to a target, it stays in the fleet as a placeholder for a
+/// replacement machine. Otherwise that target would be left with no named agents, and so would be
+/// probed by all of them.
 fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String> {
     let path = path.display();
     let error = match fleet.remove_agent(name) {

@@ -35,7 +35,8 @@ pub const PROGRAM: Program = Program {
     free_max: 0,
 };
 
-/// Writes a key file as the owner of its directory.
+/// Writes a key file. If this process is root and another user controls the path, the write runs as
+/// that user.
 pub const WRITE_KEYS: FileOperation = FileOperation("@write-keys", |path, text| {
     files::write_keys(path, &key::parse_file(text)?).map(|()| None)
 });

@@ -40,8 +40,8 @@ pub const PROGRAM: Program = Program {
     free_max: 1,
 };
 
-/// Replays past results against the alert rules, running as the owner of the data directory. The
-/// input is a serialized request.
+/// The operation that replays past results against the alert rules. It runs as the owner of the
+/// data directory, and takes a serialized `RehearsalRequest` as input.
 pub const REHEARSE: FileOperation = FileOperation("@rehearse", |data, input| {
     let value = json::parse(input).map_err(|error| Error::new(error.to_string()))?;
     let request = RehearsalRequest::read(&value).map_err(Error::new)?;
@@ -94,8 +94,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(request.execute_as_owner(&data_dir(args)?)?)
 }
 
-/// Shows which alerts the fleet file at `path` would have sent in the past week, and compares them
-/// with those of `before` if it is given.
+/// Shows which alerts would have been sent in the past week under the fleet file at `path`. If
+/// `before` is given, compares them with the alerts that would have been sent under that fleet.
 pub fn rehearse_edits(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<String> {
     let until = clock::wall();
     let request = RehearsalRequest {

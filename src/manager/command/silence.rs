@@ -93,7 +93,8 @@ pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
 /// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.
 fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
     let today = zone.local(now).date();
-    // Try the neighbouring dates too, because the date in UTC can differ from the local date.
+    // Try the neighbouring dates too. The time may have passed today, or it may be given in another
+    // zone, such as UTC, where the date is different.
     for date in [today.previous(), today, today.next(), today.next().next()] {
         let at = zone.parse_timestamp(&format!("{date} {text:0>5}"));
         if let Some(at) = at.filter(|at| *at > now) {
@@ -101,8 +102,8 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
         }
     }
     if *zone == Zone::default() {
-        // Require an explicit UTC time, because a user who hasn't configured a time zone might
-        // expect local time.
+        // Without a configured time zone, times are in UTC, but the user may mean local time.
+        // Require an explicit `Z` or offset.
         return parse_utc(text);
     }
     zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))

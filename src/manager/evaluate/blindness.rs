@@ -81,7 +81,8 @@ pub(crate) enum LatestProbe {
     NoNetwork,
 }
 
-/// What the manager knows about one agent's probing of a target that is stale or unknown.
+/// The facts used to work out why one agent has no usable result for a target whose state is stale
+/// or unknown.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Evidence {
     /// The target's state according to this agent alone.
@@ -99,8 +100,8 @@ pub(crate) struct Evidence {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
-    /// When the agent's most recent result arrived, or `None` if the agent is not delivering a
-    /// backlog.
+    /// While the agent is delivering a backlog, when its latest result for any target arrived.
+    /// `None` at other times.
     pub backlog_at: Option<Wall>,
     pub interval: Duration,
     pub timeout: Duration,
@@ -143,7 +144,8 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 
 fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // The deadline for a target's first result. It holds even if many targets were added at once.
+    // When a new target's first result is due. This allows enough time even if many targets were
+    // added at once.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

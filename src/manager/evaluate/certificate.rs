@@ -9,7 +9,8 @@ use crate::base::units::pluralize;
 use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// How many days before a certificate expires to send each reminder that follows the first warning.
+/// When to send the reminders that follow the first warning, in days before the certificate
+/// expires.
 const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
 /// Returns the certificate that most urgently needs attention. Invalid certificates come first,
@@ -20,9 +21,10 @@ pub fn worst<'c>(seen: impl Iterator<Item = &'c Certificate>) -> Option<&'c Cert
 
 /// Returns the times at which to warn that a certificate is about to expire.
 ///
-/// The first warning comes `cert_days` before expiry, and zero disables all warnings. The default
-/// is capped at a quarter of the certificate's lifetime. ACME clients renew when a third is left,
-/// so a short-lived certificate causes a warning only if its renewal is overdue.
+/// The first warning comes `cert_days` days before expiry; `Some(0)` disables all warnings. If
+/// `cert_days` is `None`, a default is used, capped at a quarter of the certificate's lifetime.
+/// ACME clients renew when a third of the lifetime is left, so a short-lived certificate then
+/// causes a warning only if its renewal is overdue.
 fn warning_times(certificate: &Certificate, cert_days: Option<u32>) -> impl Iterator<Item = Wall> {
     let expiry = certificate.until;
     let first_lead = match (cert_days, certificate.from) {
@@ -50,7 +52,7 @@ pub fn next_warning(certificate: &Certificate, cert_days: Option<u32>, now: Wall
     warning_times(certificate, cert_days).filter(|at| *at > now).min()
 }
 
-/// Describes a certificate's status as the predicate of a sentence, such as
+/// Describes a certificate's status in words that can follow "the certificate", such as
 /// `has expired (3 Jan 2027)`. The date is formatted in `zone`.
 pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
     let date = zone.local(certificate.until).date().in_words();

@@ -45,11 +45,12 @@ impl Packets {
 /// A sliding window of connections or requests, recording which of them lost a packet.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Loss {
-    /// One bit per connection or request, set if it lost a packet. The lowest bit is the newest.
+    /// One bit per connection or request, set if it lost a packet. The least significant bit
+    /// represents the most recent one.
     retransmitted: u128,
     count: u32,
-    /// The normal connect time, estimated from the fastest connections. For some hosts it exceeds a
-    /// second.
+    /// The normal connect time, estimated from the fastest connections. Some hosts always take more
+    /// than a second, so a slow connection alone doesn't prove that a packet was lost.
     baseline_us: u64,
     is_high: bool,
     /// The number of unanswered attempts since the last reply. They are not yet counted as loss.

@@ -44,8 +44,7 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
     } else if up > 0 {
         State::Up
     } else if down > 0 {
-        // The state is unknown, because no agent gets a response but too few see the target down to
-        // form a quorum.
+        // No agent sees the target up, but too few see it down to form a quorum.
         State::Unknown
     } else if counts[State::Unreachable as usize] > 0 {
         State::Unreachable

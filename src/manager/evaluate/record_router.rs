@@ -47,13 +47,13 @@ pub struct RecordRouter {
     /// For each target, the results that were expanded from summary records and have not been
     /// emitted yet.
     summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
-    /// Probes from older agents that got no response. They are buffered until it is known whether
-    /// the target or the agent's network was at fault.
+    /// Unanswered probes that were reported by older agents. They are buffered until it is known
+    /// whether the target or the agent's network was at fault.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
 }
 
 impl RecordRouter {
-    /// Updates the periods in which the agent had targets that test its uplink.
+    /// Updates the periods in which the agent had anchors (targets that test its uplink).
     pub fn set_anchors(&mut self, catalogue: &Catalogue, agent: &Name) {
         let eras = catalogue.anchors(agent).into_iter().map(|(era, _)| era);
         self.anchored = Spans::new(eras.collect());
@@ -94,8 +94,9 @@ impl RecordRouter {
                     if ends.into_iter().all(|at| find(&sums.target, at).is_none()) {
                         continue;
                     }
-                    // Derive the summary's start time from its end time, so that no result is dated
-                    // in the future if `manager_time` clamps the end to the present.
+                    // Compute the summary's start by subtracting its duration from its converted
+                    // end. `manager_time` may clamp the end to the present, and the start must then
+                    // move back too, so that no result is dated in the future.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));
                     self.buffer_summary(
                         &sums.target,
@@ -132,8 +133,9 @@ impl RecordRouter {
 
     /// Converts a probe result into a `RowRecord`, the input for its target's timeline.
     fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
-        // If the agent has targets that test its uplink, record a normal failure even if the agent
-        // blames its network. The failure is suppressed later if those targets were down too.
+        // If the agent has anchors (targets that test its uplink), they decide whether its network
+        // was down. So record an ordinary failure even if the agent blames its network. The failure
+        // is suppressed later if the anchors were down too.
         let defers_to_anchors = sample.network == Some(false) && self.anchored.contains(at);
         if sample.is_unknown() && !defers_to_anchors {
             return RowRecord::Unknown;
@@ -190,8 +192,8 @@ impl RecordRouter {
         }
     }
 
-    /// Expands a summary record into results, and buffers them. If the target has too many buffered
-    /// summaries, the results of the oldest one are emitted.
+    /// Buffers the results that were reconstructed from a summary record. If the target then has
+    /// too many buffered summaries, emits the results of the oldest one.
     fn buffer_summary(
         &mut self,
         target: &Name,
@@ -208,7 +210,8 @@ impl RecordRouter {
         }
     }
 
-    /// Emits a target's buffered results from summary records, up to but excluding the time `end`.
+    /// Emits the buffered results of `target` that are older than `end`. The buffer holds results
+    /// that were expanded from summary records.
     fn catch_up(&mut self, target: &Name, end: Wall, emit: &mut EmitByName<'_>) {
         let Some(waiting) = self.summaries.get_mut(target) else {
             return;
@@ -223,9 +226,9 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// Emits the buffered results from summary records for all targets, up to but excluding the
-    /// time `end`. Also emits all buffered probes that got no response, because no more evidence
-    /// about their cause will arrive.
+    /// Emits, for all targets, the buffered results from summary records that are earlier than
+    /// `end`. Also emits all buffered unanswered probes, because no more evidence about their cause
+    /// will arrive.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
         let targets: Vec<Name> = self.summaries.keys().cloned().collect();
@@ -251,8 +254,11 @@ fn by_name<R>(
     }
 }
 
-/// Returns the timeline input for one result that was reconstructed from a summary record. The
-/// connect time is capped just below one second, because slower connections are never summarized.
+/// Returns the timeline input for one result that was reconstructed from a summary record.
+///
+/// The total latency, `us`, stands in for the connect time. That time is capped just below one
+/// second so that it isn't counted as packet loss. Probes that took longer to connect are never
+/// summarized.
 fn summarized_result(us: u64) -> RowRecord {
     RowRecord::Result { answered_us: Some(us), packets: Some(Packets::Connected(us.min(999_999))) }
 }

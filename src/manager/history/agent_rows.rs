@@ -18,18 +18,19 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// The ratio of stored state changes to stored outage causes, per agent and target.
+/// Each row may store one outage cause for every this many state changes that it may store.
 const CHANGES_PER_CAUSE: usize = 20;
 
-/// The state accumulated from one history for one target. `C` collects the probe statistics.
+/// One agent's view of one target, accumulated from the agent's history. `C` collects the probe
+/// statistics.
 #[derive(Default)]
 pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The periods outside `assigned` in which the agent nevertheless has results for the target.
-    /// Such results were either matched to a later assignment, or predate the recorded history of
-    /// the fleet.
+    /// The periods in which the agent has results for the target even though the target was not
+    /// assigned to it. This happens if the results predate the catalogue, or if they precede their
+    /// assignment, as they can on a standby manager or after a restore.
     claimed: Vec<Span>,
     /// Whether the last period in `claimed` is still open, so that later results extend it.
     is_claiming: bool,
@@ -189,8 +190,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         HistoricalRow { timeline, assigned, is_stale: true, ..HistoricalRow::default() }
     }
 
-    /// Iterates over the target's probe statistics, with one item for each of its current or former
-    /// groups that the selection `part` includes.
+    /// Iterates over the target's probe statistics, which are kept separately for each group that
+    /// the target has belonged to. Skips the groups that are not in the selection `part`.
     pub(super) fn counts<'r>(
         &'r self,
         target: &'r CatalogueTarget,
@@ -213,13 +214,14 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         &mut self.counts[index].1
     }
 
-    /// Tracks the periods in which the agent had results for the target without being assigned to
-    /// it, and stores them in `claimed`.
+    /// Updates `claimed`, the periods in which the agent had results for the target although the
+    /// target was not assigned to it.
     fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
         let open = if self.is_claiming { self.claimed.last_mut() } else { None };
         if self.assigned.contains(at) {
-            // If results began shortly before the target was assigned to the agent, extend their
-            // period up to this record, so that the timeline has no gap.
+            // The target is assigned to the agent now. If its last result from before the
+            // assignment is still recent, extend the claimed period up to this record, so that the
+            // timeline has no gap.
             if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
                 open.until = open.until.max(at);
             }
@@ -228,8 +230,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
 
         self.is_claiming = record != RowRecord::Ended;
-        // If the record predates the recorded history of the fleet, start the period at time zero,
-        // because only the records can show when probing was scheduled.
+        // If the record is from before the catalogue tracked which agents probe each target, start
+        // the period at time zero. The records are then the only evidence of when probing was
+        // scheduled.
         let from = if is_migrated { Wall(0) } else { at };
         let until = if self.is_claiming { self.timeline.valid_until() } else { at };
         match open {
@@ -273,8 +276,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-    /// Returns when the target was unassigned from the agent, or `None` if the last result was
-    /// already stale by then.
+    /// Returns when the target was unassigned from the agent, provided that this happened after the
+    /// last probe and before its result became stale.
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
@@ -286,10 +289,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let mut timeline = self.timeline.clone();
         timeline.mark_stale_if_overdue(now);
         if let Some(withdrawn_at) = self.withdrawn_after_last_probe() {
-            // Mark the last result as stale from the time the target was unassigned, because an
-            // agent that was down then never records that it stopped probing. The result would
-            // otherwise expire only if the target is assigned again, which would change the
-            // timeline retroactively.
+            // If the agent was down when the target was unassigned, it never records that it
+            // stopped probing. Mark its last result as stale here, so that the timeline doesn't
+            // change retroactively if the target is assigned again.
             timeline.mark_stale(withdrawn_at);
         }
         let counted =

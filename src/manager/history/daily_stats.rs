@@ -150,9 +150,9 @@ impl DailyStats {
         Some(&self.targets[index])
     }
 
-    /// Returns a target's state changes, using the saved ones for the time before `from` and
-    /// `known` for the rest. `known` is computed from the stored records, which may be incomplete
-    /// before `from`.
+    /// Returns a target's state changes, taking those before `from` from the saved statistics and
+    /// the rest from `known`. The changes in `known` are computed from the stored records, which
+    /// may be incomplete before `from`.
     pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };

@@ -10,7 +10,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Wall};
 
-/// The window and the per-target settings with which histories are replayed.
+/// The parameters for replaying histories: the time window to cover, and each target's settings.
 #[derive(Default)]
 pub struct Scope {
     /// The period that the query covers.
@@ -22,8 +22,8 @@ pub struct Scope {
     pub changes_max: usize,
     /// Whether to skip the history files that begin after the end of `self.read`.
     pub(crate) skips_later_records: bool,
-    /// The targets by their unique names, including those that were removed after the start of
-    /// `read`.
+    /// The targets, keyed by unique name. This includes targets that were removed from the fleet
+    /// after the `read` period began.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
 }
@@ -65,8 +65,8 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Read all later records if the window predates the recorded history of the fleet, because
-        // only those records can show that a target was added after the window.
+        // If the window starts before the catalogue does, don't skip the later records. They are
+        // then the only way to tell that a target was added after the window.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

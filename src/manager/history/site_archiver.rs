@@ -1,8 +1,9 @@
-//! Saves the timelines of sites before their records are deleted, for a manager without `--http`.
+//! Saves each site's timeline before the records that it is derived from are deleted. This is only
+//! needed if the manager runs without `--http`.
 //!
 //! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Without it,
-//! computing them requires a replay of all records. This is therefore done rarely, and only once
-//! the histories approach their size limit.
+//! computing them requires a replay of all records, which is expensive. This module therefore does
+//! so rarely, and only once the histories have reached half of their size limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,8 @@ use crate::sys::threads::{self, STACK_BYTES};
 /// backlogs.
 const FIRST_DELAY: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_secs(3600);
-/// The minimum pause between two replays, as a multiple of the time that a replay takes.
+/// The minimum pause between two replays of the stored records, as a multiple of the previous
+/// replay's duration.
 const PAUSE_FACTOR: u32 = 200;
 
 /// A result accumulator that discards probe statistics, which the timelines of sites don't need.
@@ -52,7 +54,8 @@ fn run(core: &Core) {
     }
 }
 
-/// Replays the histories and saves the timelines, unless there is still plenty of space for records.
+/// Replays the histories and saves the sites' timelines before the records behind them are deleted.
+/// Does nothing until the histories have reached half of their size limit.
 pub(super) fn save_if_needed(core: &Core) -> Result<()> {
     if core.fleet_path().is_none() || !core.is_history_half_full()? {
         return Ok(());

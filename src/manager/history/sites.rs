@@ -50,7 +50,8 @@ impl SiteReport {
         }
     }
 
-    /// Returns when one of the site's outages ended, or `None` if it outlasted the period.
+    /// Returns when `outage` ended, or `None` if it was still ongoing at the end of the report's
+    /// period.
     pub fn end_of(&self, outage: &SiteOutage) -> Option<Wall> {
         let is_ongoing = self.is_down && self.outages.last() == Some(outage);
         if is_ongoing { None } else { Some(outage.until) }
@@ -111,8 +112,9 @@ pub(crate) struct SavedSites {
 
 #[derive(Debug)]
 struct SavedSite {
-    /// The ID of one of the agent's histories. Unlike the agent's name, it still identifies the
-    /// site after a rename. It matches nothing once the agent has been removed with its data.
+    /// The ID of one of the agent's histories. It is used instead of the agent's name because it
+    /// survives a rename. If the agent is removed along with its data, no history has this ID any
+    /// more.
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
@@ -122,8 +124,8 @@ object_fields!(SavedSites: sites, until);
 object_fields!(SavedSite: id, running, outages);
 
 impl SavedSites {
-    /// Collects the last year of each site's timeline. Each timeline comes with the ID of one of
-    /// the site's histories.
+    /// Collects the last year of each site's timeline. Each site is identified by the ID of one of
+    /// its agent's histories, which stays the same if the agent is renamed.
     pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
@@ -147,8 +149,9 @@ impl SavedSites {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Fills in the timeline `known` from the site's saved timeline for the time before `from`,
-    /// when records may be missing. `ids` are the history IDs that identify the site.
+    /// Returns `known` with its part before `from` taken from the site's saved timeline, because
+    /// records from before that time may be missing. `ids` are the history IDs that identify the
+    /// site.
     pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;

@@ -32,8 +32,9 @@ use crate::sys::threads::{self, STACK_BYTES};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
-/// How far the queried time window extends into the future. When the window ends, the histories are
-/// reloaded, which drops data that is no longer needed.
+/// How often the histories are reloaded, to drop data that is no longer needed. Each load uses a
+/// time window that extends this far into the future, so that it covers new records until the next
+/// reload.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 /// The maximum number of records read from one epoch in one poll.
 const RECORDS_PER_EPOCH: usize = 2_000;
@@ -67,7 +68,8 @@ pub struct TrendData {
     pub past: HistoryWindow<Charts>,
     /// Whether the initial replay has finished.
     pub is_complete: bool,
-    /// Rate-limits calls to [`HistoryWindow::update_timelines`].
+    /// Rate-limits calls to [`HistoryWindow::update_timelines`]. The cache holds no value; it is
+    /// used only for its expiry time.
     settling: Cached<()>,
     pub counters: Counters,
     /// The number of missing records, counted from gaps in the sequence numbers.
@@ -98,8 +100,8 @@ pub struct Cached<T> {
     expires: Mono,
 }
 
-/// How long a value is cached, as a multiple of the time it took to compute. This limits the work
-/// to 2% of a core.
+/// How long a value is cached, as a multiple of the time it took to compute. A factor of 50 limits
+/// recomputation to about 2% of one CPU core.
 const COOLDOWN_FACTOR: u32 = 50;
 
 impl<T> Cached<T> {
@@ -205,8 +207,8 @@ impl Trends {
 struct HistoryReader {
     /// The position for incremental reads, or `None` before the initial replay.
     tail: Option<Tail>,
-    /// The number of retroactive clock corrections that the manager had made at the time of the
-    /// last replay.
+    /// The value of `Core::retroactive_corrections` at the last replay. If it has changed, the
+    /// timestamps of past records have been corrected, so the histories must be replayed again.
     retold: usize,
     names: NameInterner,
     clocks: ClocksCache,
@@ -230,16 +232,17 @@ impl HistoryReader {
     /// Replays the last 90 days from scratch, and continues reading from where the replay ends.
     /// Records that the metric counters already include are not counted again.
     fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
-        // Save the statistics before replaying. Some records may have been deleted since the last
-        // replay, and `HistoryWindow::read` fills in that period from the saved file.
+        // Save the statistics first, because some of the records behind them may have been deleted
+        // since the last replay. `HistoryWindow::read` uses the saved statistics in place of those
+        // records.
         trends.save(core);
         if self.tail.is_none() {
             trends.lock_data().counters = Counters::load(core.data())?;
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // Start the read positions at the beginning of the replayed period, because the replay
-        // skips all earlier records.
+        // The replay skips all records from before its period. Treat them as already read by
+        // starting each read position at the beginning of the period.
         let mut progress = ReplayProgress {
             last: positions(core.data(), scope.read.from)?,
             ..ReplayProgress::default()
@@ -299,8 +302,8 @@ struct ReplayProgress {
 impl ReplayProgress {
     fn advance(&mut self, run: RunId, span: SeqSpan) {
         let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // Count only the gaps within an agent run as missing, because any records before the run's
-        // first stored record were deleted on purpose.
+        // Count only the gaps between records of the same agent run as missing. Any records before
+        // a run's first stored record were deleted on purpose.
         if self.run.replace(run) == Some(run) {
             self.missing += span.first.saturating_sub(last + 1);
         }
@@ -386,7 +389,8 @@ impl HistoryWindow<Charts> {
         self.uptime(target, agent, Span { from: now.before(DAY * days), until: now }, part)
     }
 
-    /// Returns the earliest time at which the target's state is known.
+    /// Returns the start of the earliest period in which the target is known to have been up, slow
+    /// or down.
     pub fn since(&self, target: &Name, part: &Selection) -> Option<Wall> {
         let changes = self.changes(target, None, self.scope.read.from, part);
         changes.iter().find(|(_, state)| state.is_responding().is_some()).map(|(at, _)| *at)
@@ -398,8 +402,8 @@ impl HistoryWindow<Charts> {
         let counted = (first..).zip(self.probes(target, None, Series::Days, now, part));
         let counted: Days = counted.filter(|(_, bar)| bar.probes > 0).collect();
         let mut days = self.saved.days(target, counted.clone());
-        // Keep only the saved days that the target spent entirely in the selected groups, because a
-        // day's counts can't be split.
+        // Keep a saved day only if the target belonged to the selected groups for the whole day,
+        // because a day's counts can't be split.
         let selected = self.selected_spans(target, part);
         days.retain(|day, _| selected.covers(day_span(*day)));
         for (day, probes) in counted {
@@ -431,7 +435,7 @@ impl Counters {
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
 
-    /// Adds a record to the counters, and advances the read position of the agent run `run`.
+    /// Adds a record to the counters, and notes it as the last record counted for `run`.
     fn take(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
         match &record.body {

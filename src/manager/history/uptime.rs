@@ -15,9 +15,11 @@ use crate::model::stats::{Ratio, Spans};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DownSpan {
     pub from: Wall,
-    /// The time of the first successful probe, or `None` if the outage did not end in the window.
+    /// When the first successful probe ended the outage, or `None` if the outage did not end within
+    /// the window.
     pub until: Option<Wall>,
-    /// The observed downtime in milliseconds, without unobserved and excluded periods.
+    /// The outage's duration in milliseconds, not counting unobserved periods or excluded
+    /// maintenance.
     pub ms: u64,
 }
 
@@ -26,13 +28,14 @@ pub struct DownSpan {
 /// For several targets, observed time and downtime are summed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Uptime {
-    /// The observed time, in which the state was up, slow or down.
+    /// The time for which the state was known, meaning up, slow or down.
     pub known_ms: u64,
     /// The part of `known_ms` in which the state was down.
     pub down_ms: u64,
     /// Downtime during excluded maintenance. It is not part of `known_ms` or `down_ms`.
     pub excluded_ms: u64,
-    /// The outages, oldest first. Merging concatenates the lists without sorting them.
+    /// The outages, oldest first. After `merge` they may be out of order, because it only
+    /// concatenates the lists.
     pub outages: Vec<DownSpan>,
 }
 
@@ -126,7 +129,8 @@ pub mod tests {
         seconds.map(|(i, c)| (Wall(i as u64 * 1_000), state(c))).collect()
     }
 
-    /// Returns the [`sums`] of the outages between seconds 2 and 12.
+    /// Returns the outage statistics (see [`sums`]) for the window from 2 s to 12 s. Each string in
+    /// `agents` is one agent's timeline, with one character per second.
     fn outage_sums(
         rule: DownWhen,
         agents: &[&str],

@@ -88,7 +88,8 @@ pub struct HistoryWindow<C> {
 
     /// The replay state by agent name and ID. Several machines may have used the same name.
     walks: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
-    /// For each agent with deleted records, the time of its oldest remaining record.
+    /// For each agent with deleted records, the time of its oldest remaining record. The agent's
+    /// history is only known to be complete from that time on.
     certain_from: BTreeMap<Name, Wall>,
     /// For each former agent name, the periods in which it was in use. The results from these
     /// periods are listed under the agent's new name.
@@ -146,8 +147,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             })?;
             walk.flush(&past.scope, now);
 
-            // Check for deleted records only after the replay. The manager may delete records
-            // during the replay, but those that remain now have certainly been read.
+            // Determine the oldest retained record only after the replay, because the manager may
+            // delete old records at any time. A record that still exists now can't have been missed
+            // by the replay.
             if let Some(from) = retained_since(data, id, &dir, &clocks)? {
                 past.certain_from.insert(agent.clone(), from);
             }
@@ -161,8 +163,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Ok(past)
     }
 
-    /// Applies a record that was stored after [`HistoryWindow::read`], and returns the matcher that
-    /// maps that history's records to targets.
+    /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the
+    /// matcher that maps this agent's records to targets.
     pub(crate) fn apply(
         &mut self,
         (agent, id): (&Name, Id),
@@ -247,7 +249,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.verdicts = FleetTimelines::new(&self.plan);
     }
 
-    /// Returns the periods in which results for `target` were expected under the name `agent`.
+    /// Returns the periods in which `target` was assigned to `agent`. If the agent that had this
+    /// name was later renamed, its periods are omitted, because they are listed under its new name.
     fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
         let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
         self.scope.catalogue.assigned(target, &AgentNames::only(agent)).without(&renamed)
@@ -286,8 +289,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         HistoricalRow::<C>::new(&self.scope, target, assigned, self.scope.read.from).timeline(now)
     }
 
-    /// Returns one agent's probe statistics for a target, from each of its histories and each
-    /// selected group.
+    /// Iterates over one agent's probe statistics for a target. There is one item for each
+    /// combination of an agent history and a group in the selection `part`. An agent has several
+    /// histories if several machines have used its name.
     pub(crate) fn counts<'w>(
         &'w self,
         target: &'w Name,
@@ -300,12 +304,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         })
     }
 
-    /// Returns the periods in which the target belonged to the selection `part`.
+    /// Returns the periods in which the target was among those selected by `part`.
     pub(crate) fn selected_spans(&self, target: &Name, part: &Selection) -> Spans {
         self.scope.catalogue.get(target).map(|known| part.spans_of(known)).unwrap_or_default()
     }
 
-    /// Returns the target's replayed state from each machine that has used the agent's name.
+    /// Returns the agent's replayed rows for the target, one per machine that has run under the
+    /// name `agent`.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
         let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
         walks.filter_map(|walk| walk.rows.get(target).map(|row| &**row))
@@ -322,11 +327,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         rows.into_iter().flatten().map(|row| &self.rows[row].agent)
     }
 
-    /// Returns the state changes of a target, overall or as seen by `agent`, valid from `since`
-    /// onwards.
+    /// Returns a target's state changes, either overall or as seen by `agent`. The result is only
+    /// accurate from `since` onwards.
     ///
-    /// Once an agent's records have been deleted, the remaining agents alone could produce
-    /// different outages. For that period, the target's saved timeline is used instead.
+    /// For a period in which some agent's records have been deleted, the overall state comes from
+    /// the target's saved timeline. Recomputing it from the remaining agents could produce
+    /// different outages.
     pub fn changes(
         &self,
         target: &Name,
@@ -396,14 +402,16 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         deleted
     }
 
-    /// Returns how long the target was scheduled to be probed within the window, by `agent` or by
-    /// any agent. Excluded maintenance does not count.
+    /// Returns how long the target was scheduled to be probed within the window, by `agent` or, if
+    /// that is `None`, by any agent. Maintenance periods that are excluded from uptime are not
+    /// counted.
     pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>, part: &Selection) -> u64 {
         self.scheduled(target, agent, part).without(&self.scope.targets[target].excluded).total_ms()
     }
 
-    /// Returns when the target was scheduled to be probed within the window, by `agent` or by any
-    /// agent.
+    /// Returns the periods within the window in which `agent` was scheduled to probe the target. If
+    /// `agent` is `None`, all agents count. The result is limited to the periods that `part`
+    /// selects.
     pub(crate) fn scheduled(&self, target: &Name, agent: Option<&Name>, part: &Selection) -> Spans {
         let mut scheduled = Vec::new();
         for name in self.agents_of(target) {
@@ -512,9 +520,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Returns the availability of each site within `window`. The fleet's sites come first, in
-    /// fleet file order, followed by former sites that were monitored during `window`. Each result
-    /// covers only the time in which the site belonged to the selection `part`.
+    /// Returns the availability of each site within `window`. Current sites come first, in the
+    /// order of the fleet file, followed by former sites that were monitored during `window`. Each
+    /// report covers only the time during which the site belonged to `part`, the selected subset of
+    /// the fleet.
     pub(crate) fn sites(&self, window: Span, part: &Selection, now: Wall) -> Vec<SiteReport> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
@@ -533,9 +542,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
     }
 
-    /// Returns the periods in which an agent's site belonged to the selection `part`. A site
-    /// belongs to a group while its agent is a member of the group or probes one of the group's
-    /// targets. At other times, another customer may have used the agent's name.
+    /// Returns the periods in which an agent's site belonged to the selection `part`.
+    ///
+    /// A site belongs to a group only while its agent is a member of the group or probes one of the
+    /// group's targets. Other periods are left out, because the same agent name may then have
+    /// referred to another customer's site.
     fn site_periods(&self, agent: &Name, part: &Selection) -> Spans {
         if !part.has_only_groups() {
             return Spans::new(vec![Span::ALL]);
@@ -548,8 +559,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods)
     }
 
-    /// Returns the timeline of an agent's site as of `now`. For the time whose records were deleted,
-    /// the saved timeline is used.
+    /// Returns the timeline of an agent's site as of `now`. Periods whose records have been deleted
+    /// are filled in from the saved timeline.
     pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
         let Some(walks) = self.walks.get(agent) else { return SiteTimeline::default() };
         let histories: Vec<&SiteRecords> = walks.values().map(|walk| &walk.site).collect();

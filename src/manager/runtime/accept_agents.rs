@@ -99,8 +99,8 @@ fn redeem_invitation(
     key: Option<&Key>,
     secret: [u8; 32],
 ) -> Result<()> {
-    // Restrict private targets only if the agent is new. A machine that replaces an active agent
-    // takes over all of its targets.
+    // Keep the agent from probing other networks' private addresses, but only if it is new. A
+    // machine that replaces an active agent takes over all of that agent's targets.
     if core.link_named(name).is_none() {
         core.pin_private_targets(name, origin)?;
     }

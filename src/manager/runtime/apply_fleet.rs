@@ -38,13 +38,13 @@ impl Core {
 
         let fleet = self.fleet();
         let silences = self.silences();
-        // Configure the agents only now, because the threads that are started from here on read the
-        // fleet that was set above.
+        // Configure the agents, exports and receivers only after `set_fleet`, because the threads
+        // that these steps start must see the new fleet.
         for (name, link) in &links {
             link.set_targets(self.configuration_of(&fleet, name));
         }
-        // Start the exports first, because the alert receivers would otherwise report a newly
-        // configured export as removed.
+        // Set up the exports before the alert receivers, which would otherwise not find a newly
+        // configured export and report it as removed.
         let exports = self.exports.set_rules(self, &fleet.export);
         let alerts = self.receivers.set_rules(self, &fleet);
         for outcome in [alerts, exports] {
@@ -253,7 +253,8 @@ impl Core {
     }
 }
 
-/// Returns whether `link` is still in service and has the agent's address and key file.
+/// Returns whether `link` can be reused for `agent`: it is not shutting down, and the agent's
+/// address and key file are unchanged.
 fn is_reusable(link: &Link, agent: &FleetAgent, key_file: Option<&KeyFile>) -> bool {
     let has_same_key_file =
         link.key_file.as_ref().map(|file| &file.path) == key_file.map(|file| &file.path);

@@ -15,7 +15,8 @@ use crate::model::maintenance::Pattern;
 use crate::sys::files;
 
 impl Core {
-    /// Returns whether `pattern` matches a removed target, or a group that has any history.
+    /// Returns whether `pattern` matches a removed target, or a group that has ever contained a
+    /// target.
     pub(crate) fn has_data_for(&self, pattern: &Pattern) -> bool {
         let catalogue = &self.fleet().catalogue;
         let mut removed = catalogue.targets().filter(|target| !target.is_listed());
@@ -23,9 +24,11 @@ impl Core {
             || (pattern.is_group() && catalogue.matches_any(from_ref(pattern)))
     }
 
-    /// Permanently hides the data of the removed targets that match `patterns`, and all data that
-    /// was recorded while a target was in a matching group. `names` lists the agents, groups and
-    /// receivers that were removed along with those targets.
+    /// Permanently hides the data of the removed targets that match `patterns`. If a pattern
+    /// matches a group, also hides all data that was recorded for targets while they were in that
+    /// group.
+    ///
+    /// `names` lists the agents, groups and receivers that were removed along with the targets.
     ///
     /// # Errors
     ///
@@ -42,8 +45,8 @@ impl Core {
         self.delete_agents(names)
     }
 
-    /// Deletes the keys of the agents in `names` that have left the fleet. Also deletes their
-    /// histories, unless these contain results of targets whose data must be kept.
+    /// Deletes the keys of the agents in `names` that have left the fleet. Also deletes each such
+    /// agent's history, unless it contains results for a target whose data must be kept.
     fn delete_agents(&self, names: &[Name]) -> Result<()> {
         let data = self.data();
         let catalogue = &self.fleet().catalogue;

@@ -35,8 +35,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
-/// How often to delete old history, in housekeeping rounds. Agent state is saved at the same
-/// interval, because saving it more often would account for half of all disk writes.
+/// Number of housekeeping rounds between deletions of old history. Agent state is also saved only
+/// this often, because more frequent saves would account for half of all disk writes.
 const RETAIN_ROUNDS: u64 = 60;
 
 /// The state of the file from which the current fleet was loaded.
@@ -154,8 +154,8 @@ impl Core {
         Ok(())
     }
 
-    /// Loads the catalogue (the history of fleet changes) from the data directory, and attaches it
-    /// to the first fleet that is loaded.
+    /// Loads the catalogue (the history of fleet changes) from the data directory and attaches it
+    /// to `fleet`. This is only needed the first time the fleet file is loaded.
     fn load_catalogue(&self, fleet: &mut Fleet, file: &mut FleetFile) -> Result<()> {
         match fleet_file::attach_catalogue(fleet, self.data(), self.now())? {
             CatalogueSource::File => file.saved_catalogue = Some(Arc::clone(&fleet.catalogue)),
@@ -212,8 +212,8 @@ impl Core {
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // Also save in the first round after startup. On a host without a real-time clock, the
-        // saved timestamp gives a lower bound for the time after a reboot.
+        // Also save in the first round after startup, to record a recent timestamp. After a reboot,
+        // a host without a real-time clock uses it as a lower bound for the current time.
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
@@ -321,8 +321,9 @@ impl Core {
         }
     }
 
-    /// Checks for steps of the system clock. The manager's own time follows a step only once it is
-    /// accepted as genuine, and all timestamps in memory are then shifted to match.
+    /// Checks whether the system clock has been stepped. The manager normally ignores a step until
+    /// the new time has proved stable. It then adopts the new time and shifts all timestamps in
+    /// memory to match.
     fn watch_clock(&self) {
         let change = lock(&self.time).update(read_clocks());
         if let Some(ClockChange::Set(by_ms)) = change {

@@ -71,9 +71,9 @@ impl Core {
         Ok(())
     }
 
-    /// Returns a warning for each private address that is probed from different networks. Also
-    /// warns if any target's list of agents is saved only in the data directory, and not in the
-    /// fleet file.
+    /// Returns a warning for each private address that is probed from different networks. Adds
+    /// another if the manager has restricted targets to certain agents but could not write that
+    /// change to the fleet file.
     pub(crate) fn private_address_warnings(&self) -> Vec<String> {
         let fleet = self.fleet();
         let ambiguous = self.board().ambiguous_targets();

@@ -49,7 +49,8 @@ words! {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MutePeriod {
     pub cause: Cause,
-    /// The muted targets. Never empty, and a stored silence has exactly one pattern.
+    /// The patterns that select the muted targets. There is always at least one, and exactly one in
+    /// a stored silence.
     pub targets: Vec<Pattern>,
     pub from: Wall,
     pub until: Wall,
@@ -73,14 +74,14 @@ pub struct Muted<'a> {
     now: Wall,
     /// The silences and maintenance windows that are active at `now`.
     pub active: Vec<(Cause, &'a [Pattern])>,
-    /// The silences and the fleet, which are needed for queries about times other than `now`. If
-    /// `None`, the `active` list is used for all queries.
+    /// The silences and the fleet, which are needed to determine what is muted at times other than
+    /// `now`. If this is `None`, `active` is assumed to apply at all times.
     others: Option<(&'a Silences, &'a Fleet)>,
 }
 
 impl Muted<'_> {
-    /// Returns why `target` is muted at time `at`, or `None` if it is not. Queries about the
-    /// present use the precomputed list.
+    /// Returns why `target` is muted at time `at`, or `None` if it is not muted. If `at` equals
+    /// `self.now`, this uses the precomputed `active` list.
     pub fn cause(&self, target: TargetAndGroup<'_>, at: Wall) -> Option<Cause> {
         let active = match self.others {
             Some((silences, fleet)) if at != self.now => &silences.active_at(fleet, at),
@@ -110,8 +111,8 @@ impl Muted<'_> {
         periods.iter().filter(|period| period.exclude).map(|period| period.span).collect()
     }
 
-    /// Returns why `group` is currently muted, or `None` if it is not. Muting a group also mutes
-    /// its agents, because they are at the same site as its targets.
+    /// Returns why `group` is currently muted, or `None` if it is not. This is used to mute the
+    /// group's agents as well, because they are at the same site as its targets.
     pub fn cause_of_group(&self, group: &Name) -> Option<Cause> {
         for &(cause, patterns) in &self.active {
             if patterns.iter().any(|pattern| pattern.matches_group(group)) {
@@ -126,8 +127,8 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// When the fleet file was last edited, as of the last update of the target names in the
-    /// patterns. Later renames have not been applied yet.
+    /// The time of the last fleet edit whose target renames have been applied to the silences'
+    /// patterns. Renames in later edits are still pending.
     named_at: Option<Wall>,
 }
 
@@ -145,8 +146,9 @@ impl Silences {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Applies target renames to the patterns, and deletes the silences of targets and groups that
-    /// were removed with their data. Returns whether the silences need to be saved.
+    /// Updates the silences' patterns to follow renamed targets. Also deletes the silences of
+    /// targets and groups that were deleted with `remove --with-data`. Returns whether the silences
+    /// need to be saved.
     pub fn apply_renames(&mut self, catalogue: &Catalogue) -> bool {
         let named_at = self.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() || self.silences.is_empty() {

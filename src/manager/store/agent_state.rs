@@ -21,8 +21,8 @@ object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states,
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
-/// Maximum number of longer disconnections kept per agent. Reports use them to determine when site
-/// outages began and ended.
+/// Maximum number of disconnections kept per agent, not counting brief ones. Reports use them to
+/// determine when site outages began and ended.
 const LONG_AWAY_MAX: usize = 500;
 
 /// A period during which the agent was disconnected.
@@ -36,10 +36,11 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
-    /// Whether the agent had not connected since the manager started. In that case, `heard` is the
-    /// manager's start time.
+    /// Whether this period began when the manager started, because the agent had not connected yet.
+    /// In that case, `heard` is the manager's start time.
     pub(crate) since_start: bool,
-    /// Set if the disconnection counts as an outage of the site, although its cause is unknown.
+    /// Whether the disconnection is blamed on an outage of the agent's site, for lack of another
+    /// explanation.
     pub(crate) unexplained: bool,
 }
 
@@ -55,14 +56,14 @@ impl Disconnection {
     }
 }
 
-/// The setting of an agent's clock during a range of its records. See [`super::clock_correction`].
+/// How an agent's clock was set while it wrote a range of records. See [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClockSetting {
     pub epoch: Epoch,
-    /// The first record to which this entry applies.
+    /// The sequence number of the first record to which this clock setting applies.
     pub seq: u64,
     pub boot: String,
-    /// The agent's wall time minus the host's uptime.
+    /// The host's boot time according to the agent's clock, computed as wall time minus uptime.
     pub base_ms: i64,
     /// The host's uptime at the first and the last record of the range.
     pub up_ms: Option<(u64, u64)>,
@@ -71,7 +72,7 @@ pub struct ClockSetting {
     pub ahead_ms: Option<i64>,
     /// Set by earlier releases if `ahead_ms` was inferred rather than measured.
     pub is_estimate: Option<bool>,
-    /// If set, steps of the manager's clock no longer change `ahead_ms`.
+    /// If set, `ahead_ms` is final and is no longer adjusted when the manager's clock is stepped.
     pub is_settled: Option<bool>,
 }
 
@@ -87,13 +88,16 @@ pub struct AgentState {
     /// The ranges of records that the agent last reported holding, oldest epoch first.
     pub announced_epochs: Vec<EpochRange>,
     pub states: Vec<RowState>,
-    /// The history of the agent's clock, oldest first.
+    /// The settings that the agent's clock has had, each covering a range of records, oldest first.
     pub clock_sets: Vec<ClockSetting>,
-    /// The id of the host's latest boot, and the time of that boot on the manager's clock.
+    /// The ID of the host's latest boot, and the boot time in milliseconds on the manager's clock.
+    /// Each update replaces the list with a single entry.
     pub boots: Vec<(String, i64)>,
-    /// Whether a keepalive has arrived since the state was loaded. This field is not saved to disk.
+    /// Whether a keepalive has arrived since the state was loaded, allowing the agent's clock to be
+    /// compared with the manager's. This field is not saved to disk.
     pub has_compared: bool,
-    /// The host's uptime at the latest keepalive.
+    /// The uptime of the agent's host when its clock was last compared with the manager's, which
+    /// happens at each keepalive.
     pub compared_up_ms: Option<u64>,
     /// The clock offset for runs of the agent that have no entry in `clock_sets`.
     pub otherwise_ms: Option<i64>,
@@ -102,7 +106,7 @@ pub struct AgentState {
 }
 
 impl AgentState {
-    /// Returns the number of records that the agent last reported holding.
+    /// Returns how many records the agent had in its spool, according to its latest report.
     pub fn announced_count(&self) -> u64 {
         let ranges = self.announced_epochs.iter();
         ranges.map(|r| (r.last + 1).saturating_sub(r.first)).sum()
@@ -127,7 +131,8 @@ impl AgentState {
         });
     }
 
-    /// Returns whether the latest disconnection has not ended.
+    /// Returns whether the agent is still disconnected, meaning that its latest disconnection has
+    /// no end time.
     pub(crate) fn is_away(&self) -> bool {
         self.away.last().is_some_and(|away| away.until.is_none())
     }
@@ -144,7 +149,8 @@ impl AgentState {
         SiteContext { absences: absences.collect(), connected_at, ..SiteContext::default() }
     }
 
-    /// Marks the disconnections that overlap `span` as outages of the site.
+    /// Marks the disconnections that overlap `span` as unexplained. They then count as outages of
+    /// the agent's site, even though their cause is unknown.
     pub(crate) fn mark_unexplained(&mut self, span: Span) {
         for away in &mut self.away {
             away.unexplained |= away.span().overlap(span).is_some();
@@ -163,8 +169,8 @@ impl AgentState {
         Ok(files::load_json(&path(data, agent))?.unwrap_or_default())
     }
 
-    /// Loads an agent's state for the manager that owns `data`. Moves a damaged file aside and
-    /// returns `None`.
+    /// Loads an agent's state, or returns `None` if the file is missing or damaged. A damaged file
+    /// is moved aside, so only the manager that owns `data` may call this.
     pub fn load_own(data: &Path, agent: &Name) -> Result<Option<AgentState>> {
         files::load_state(&path(data, agent), "an agent's state")
     }
@@ -176,8 +182,8 @@ impl AgentState {
 
 /// Returns the latest time at which any agent's state was saved.
 ///
-/// This also moves damaged files aside, including those of agents that have left the fleet, because
-/// reports read all of them.
+/// As a side effect, this moves damaged state files aside. It does so even for agents that have
+/// left the fleet, because reports still read their files.
 pub fn last_saved(data: &Path) -> Result<Wall> {
     let mut last = Wall(0);
     for agent in names(data)? {

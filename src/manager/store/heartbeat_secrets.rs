@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// When the fleet file was last edited, as of the last update of the target names in `secrets`.
-    /// Later renames have not been applied yet.
+    /// The time of the fleet file edit that the target names in `secrets` correspond to. A target
+    /// that was renamed after that edit is still listed under its old name.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -63,7 +63,7 @@ impl HeartbeatSecrets {
         HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
-    /// Sets the hash of the URL secret on each heartbeat target in `targets`.
+    /// Gives each heartbeat target in `targets` the hash of the secret in its check-in URL.
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };

@@ -13,8 +13,9 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
-/// A [`Matcher`] for one agent's history. It takes the agent's former names into account, and can
-/// search the unread, older records for the point at which probing of a target began.
+/// A [`Matcher`] for one agent's history, which takes the agent's former names into account. If
+/// reading starts partway through the history, it can search backwards for the record that marks
+/// when probing of a target began.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,
@@ -30,7 +31,8 @@ impl Deref for HistoryMatcher {
 }
 
 impl HistoryMatcher {
-    /// Creates a matcher for the history in `dir`, whose agent is now called `agent`.
+    /// Creates a matcher for the agent history stored in `dir`. `agent` is the agent's current
+    /// name.
     pub fn new(dir: &Path, agent: &Name, catalogue: &Arc<Catalogue>) -> HistoryMatcher {
         let matcher = Matcher::new(Arc::clone(catalogue), agent_names(dir, agent, catalogue));
         HistoryMatcher { matcher, dir: dir.to_path_buf(), earlier: None }
@@ -67,7 +69,7 @@ pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> Ag
 struct EarlierRecords {
     /// The sequence number at which the backward search started. Only earlier records are searched.
     before: u64,
-    /// The difference between the manager's clock and the agent's.
+    /// The offset to add to the agent's timestamps to convert them to the manager's clock.
     offset_ms: i64,
     /// The segments that have not been searched yet, oldest first.
     unread: Vec<SegmentName>,

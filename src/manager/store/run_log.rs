@@ -1,9 +1,10 @@
-//! An independent record of where each of an agent's runs ended, which reveals lost history files.
+//! Tracks where each of an agent's runs ended, separately from the history, so that lost history
+//! files can be detected.
 //!
-//! Each history has a file `runs/ID.jsonl` with one line per run. A run's end is recorded only once
-//! it is durable in the history, and never decreases. Retention records a deletion here before it
-//! deletes anything. A damaged or missing file is rebuilt from the history, but earlier losses can
-//! then no longer be detected.
+//! Each history has a run log, `runs/ID.jsonl`, with one line per run. A run's end is logged only
+//! once it is durable in the history, and never moves backwards. When old history expires, the
+//! deletion is logged before it is carried out. A damaged or missing run log is rebuilt from the
+//! history, but earlier losses can then no longer be detected.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -23,8 +24,8 @@ const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The number of padding bytes in the run log's last line. They reserve disk space for entries that
 /// are added later.
 const PADDING_BYTES: usize = 1024;
-/// The number of additional padding bytes per entry. They reserve disk space, because recording a
-/// deletion makes the entry longer.
+/// Additional padding for each run in the log, in bytes. It reserves disk space for recording a
+/// deletion, which makes the run's entry longer.
 const PADDING_BYTES_PER_RUN: usize = 32;
 
 /// A sequence number within one run of an agent, with the record totals up to that point.
@@ -41,7 +42,8 @@ pub struct KnownRun {
     pub run: Epoch,
     /// The run's position among the agent's runs, oldest first.
     pub order: u64,
-    /// The position of the last record that was ever stored durably in the history.
+    /// The position of the last record that was durably stored in the history, even if it has since
+    /// been deleted.
     pub end: Mark,
     /// The position of the last record that the retention policy has deleted.
     pub deleted: Mark,
@@ -115,11 +117,11 @@ impl Runs {
         Ok(())
     }
 
-    /// Replaces the file with `text` and a padded trailer. On a full disk, overwrites the file in
-    /// place instead.
+    /// Replaces the file with `text` and a padded trailer. If the disk is full, overwrites the file
+    /// in place instead.
     ///
-    /// Deletions must be recorded even on a full disk, where the file cannot grow. The padding
-    /// leaves space for the text that they add.
+    /// Deletions from the history must be recorded even on a full disk, where this file cannot
+    /// grow. Recording one makes the text longer, so the padding reserves space for that.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
         match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
@@ -148,8 +150,8 @@ impl Runs {
         content.into_bytes()
     }
 
-    /// Drops the oldest entries of runs whose records were all deleted, keeping at most
-    /// [`DELETED_MAX`].
+    /// Limits the number of entries for fully deleted runs to [`DELETED_MAX`], by dropping the
+    /// oldest ones.
     fn forget_oldest(&mut self) {
         let mut deleted = self.oldest_first();
         deleted.retain(|run| run.deleted.last >= run.end.last);
@@ -180,7 +182,7 @@ impl Runs {
         self.runs.values().map(|run| run.order + 1).max().unwrap_or(1)
     }
 
-    /// Records that a run is durable in the history up to `end`.
+    /// Records that a run's records up to `end` are durably stored in the history.
     pub fn record_end(&mut self, end: &SegmentHeader) {
         let run = self.runs.entry(end.epoch).or_default();
         run.run = end.epoch;
@@ -191,7 +193,8 @@ impl Runs {
         }
     }
 
-    /// Records that the retention policy is deleting a run's records up to `through`.
+    /// Notes that the retention policy is deleting a run's records up to and including sequence
+    /// number `through.last`.
     pub fn record_deletion(&mut self, through: &SegmentHeader) {
         let run = self.runs.entry(through.epoch).or_default();
         run.run = through.epoch;
@@ -208,7 +211,9 @@ impl Runs {
     /// Updates this list from the history, which is more recent if the manager was killed before it
     /// saved the list.
     ///
-    /// If the file was not intact, the records before each run's first segment count as deleted.
+    /// `is_intact` is false if the list's file was damaged or missing. In that case, any records
+    /// before a run's first remaining segment are assumed to have been deleted by the retention
+    /// policy.
     pub fn catch_up(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {
         self.is_dirty |= !is_intact;
         for epoch in index.epochs() {

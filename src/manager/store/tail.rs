@@ -43,8 +43,8 @@ pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     Ok(exports.filter_map(|export| export.places).collect())
 }
 
-/// Returns the positions from which a [`Tail`] reads all records from `since` on. With
-/// [`Wall::LAST`], these are the current ends of the histories.
+/// Returns the positions at which a [`Tail`] must start in order to read all records from the time
+/// `since` onwards. If `since` is [`Wall::LAST`], returns the current end of each history.
 pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
     let mut places = Positions::new();
     for (agent, id, dir) in histories(data)? {
@@ -80,22 +80,23 @@ pub struct Appended<'a> {
     pub line: Option<&'a [u8]>,
 }
 
-/// A read position in every history of a data directory.
+/// Follows all agent histories in a data directory, like `tail -f`, keeping a read position for
+/// each run.
 #[derive(Debug)]
 pub struct Tail {
     data: PathBuf,
     pub positions: Positions,
     /// The most recently read segment for each run of each agent.
     open: HashMap<RunId, OpenSegment>,
-    /// The index of the history that the next poll starts with.
+    /// The index of the history to read first in the next poll, so that agents take turns.
     turn: usize,
 }
 
 #[derive(Debug)]
 struct OpenSegment {
     path: PathBuf,
-    /// The reader of the segment, or `None` if the agent run has finished and the file was closed
-    /// to save file descriptors.
+    /// The segment's reader. It is `None` once the file has been closed, which is done after the
+    /// agent's run has ended to save file descriptors.
     scanner: Option<Scanner>,
     /// The size of the segment when it was last read to its end.
     seen_bytes: u64,
@@ -107,11 +108,11 @@ impl Tail {
         Tail { data: data.to_path_buf(), positions: places, open: HashMap::new(), turn: 0 }
     }
 
-    /// Calls `each` for everything that is new since the last call, and returns whether more is
-    /// ready.
+    /// Calls `each` for everything that was appended since the last call. Returns whether there may
+    /// be more to read.
     ///
-    /// After `max_lines` records of one epoch, the poll moves on to the next agent. If `each`
-    /// returns `Break`, the poll ends, and the next one starts with another agent.
+    /// After reading `max_lines` records from one epoch, this moves on to the next agent. If `each`
+    /// returns `Break`, this returns early, and the next call starts with the following agent.
     pub fn poll(
         &mut self,
         max_lines: usize,
@@ -147,8 +148,8 @@ impl Tail {
                 }
             }
             for (epoch, span) in self.take_deleted(id, &seen)? {
-                // Ignore a request from the callback to stop, because only a few ranges of missing
-                // records are reported here.
+                // Ignore the callback's result, which may ask to stop. There are only a few deleted
+                // ranges, so report them all.
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }
@@ -173,8 +174,9 @@ impl Tail {
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
 
-    /// Continues reading one epoch, and returns whether `each` stopped the read by returning false.
-    /// After a read error, the next call tries again.
+    /// Reads an epoch's records from where the last call left off, passing them to `each`. Returns
+    /// `true` if `each` stopped the read, which it does by returning `false`. After a read error,
+    /// the next call tries again.
     fn read_epoch(
         &mut self,
         key: RunId,

@@ -15,7 +15,7 @@ use crate::model::stats::RecentStats;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
-/// Maximum number of agents that get a line.
+/// Maximum number of lines in the chart. Each line shows one agent.
 const LINES_MAX: usize = 6;
 /// Number of line colours in the style sheet.
 const COLOURS: usize = 3;
@@ -40,8 +40,9 @@ struct TimeAxis {
 }
 
 impl TimeAxis {
-    /// Creates an axis for the completed time buckets of `range` that follow `since`, the start of
-    /// the history. If there are none yet, the axis covers the current bucket.
+    /// Creates an axis that covers the completed time buckets of `range`, omitting those from
+    /// before the history began at `since`. If that leaves none, the axis covers the current
+    /// bucket.
     fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
         let (bucket_ms, bucket_count) = range.size();
         let completed = bucket_count as u64 - 1;
@@ -102,7 +103,8 @@ pub fn render(
         // Draw only completed buckets, so that the chart changes at most once per bucket.
         line.pop();
         line.drain(..line.len().min(time_axis.skipped));
-        // The stored history of a new target lags behind, so fall back to its latest results.
+        // If the history has only just begun, it may have no latencies for this target yet. Plot
+        // the median of the latest results instead.
         if time_axis.width <= 2 && line.iter().all(|us| *us == 0) {
             line = vec![0; time_axis.width as usize - 1];
             line.push(RecentStats::from_results(&row.recent).p50_us.unwrap_or_default());
@@ -279,8 +281,8 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
         let at = zone.to_utc(Wall(step * step_ms));
         if at < earliest {
-            // Skip this label. The clocks were set back, so its local time occurred twice, and the
-            // first occurrence is too far left.
+            // The clocks were set back, so this label's local time occurred twice. Skip the label,
+            // because the first occurrence lies in the left margin or before the start of the axis.
             continue;
         }
         let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;
@@ -294,8 +296,8 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     out
 }
 
-/// Returns the grid spacing in microseconds: the smallest of 10, 20, 50, 100 and so on for which
-/// the grid covers `max_us`.
+/// Returns the grid spacing in microseconds: the smallest of 10, 20, 50, 100 and so on that makes
+/// the latency axis reach at least `max_us`.
 fn grid_step(max_us: u64) -> u64 {
     let mut power_of_ten = 10;
     loop {

@@ -58,7 +58,8 @@ struct Web {
     views: Mutex<Vec<Arc<View>>>,
     /// Serializes requests that read much of the history.
     reading: Mutex<()>,
-    /// Serializes requests that copy the per-agent states of all targets.
+    /// Held while a request takes a full snapshot (every agent's state for every target), so that
+    /// only one such request runs at a time.
     copying: Mutex<()>,
     names: Mutex<NameCache>,
 }
@@ -67,12 +68,12 @@ struct Web {
 #[derive(Default)]
 struct NameCache {
     fleet: Arc<Fleet>,
-    /// The display names of each group. The key `None` stands for the whole fleet.
+    /// The display names of the targets in each group. The key `None` stands for the whole fleet.
     by_group: HashMap<Option<Name>, Arc<DisplayNames>>,
 }
 
-/// A snapshot of the data that is visible at one access level. A group's token shows as much detail
-/// as public access does, but only for that group's targets.
+/// A snapshot of the data that is visible at one access level. A client with a group's access token
+/// sees the same level of detail as the public, but only that group's targets.
 struct View {
     created: Mono,
     now: Wall,
@@ -149,8 +150,8 @@ impl Web {
         Arc::clone(names)
     }
 
-    /// Determines a request's access level. A group's token is accepted wherever the manager's
-    /// token would be.
+    /// Determines a request's access level. A group's token is presented in the same way as the
+    /// manager's token, but grants access only to that group.
     fn grant(&self, request: &Request) -> Result<Grant> {
         let fleet = self.core.fleet();
         if request.header("authorization").is_some() {
@@ -255,8 +256,8 @@ impl Web {
         Ok((rows, view.config(target)))
     }
 
-    /// Returns a snapshot of all targets and agents. Cached views are dropped, so that no later
-    /// response shows older data.
+    /// Returns a snapshot of all targets and agents. Also clears the cache of views, so that no
+    /// later response shows data older than this snapshot.
     fn full_snapshot(&self, view: &View) -> Snapshot {
         let snapshot = self.core.snapshot(view.now);
         self.views.lock().expect("the view cache is not poisoned").clear();

@@ -77,8 +77,8 @@ pub fn feed(web: &Web, view: &View) -> Result {
     Ok(Reply::new(ATOM, feed_xml(web.core.identity.id, title, &outages, &view.names, web.started)))
 }
 
-/// Formats the feed. `since` is its date if there are no outages. Entry ids are derived from public
-/// names, so they are the same for every viewer.
+/// Formats the Atom feed. If there are no outages, `since` is used as the feed's update time. Entry
+/// ids are derived from the targets' public names, so they are the same for every viewer.
 fn feed_xml(
     manager: Id,
     title: &str,
@@ -137,8 +137,8 @@ fn uuid_urn(text: &str) -> String {
     format!("urn:uuid:{a}-{b}-{c}-{d}-{e}")
 }
 
-/// Escapes text for XML, replacing the two characters that HTML allows but XML doesn't (XML 1.0,
-/// section 2.2).
+/// Escapes text for XML. U+FFFE and U+FFFF are allowed in HTML but not in XML (XML 1.0, section
+/// 2.2), so they are replaced with U+FFFD.
 fn escape_xml(text: &str) -> String {
     escape_html(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }

@@ -73,8 +73,8 @@ impl Page {
         self.add_live_element("v", &format!("v {class}"), "section", &children);
     }
 
-    /// Adds an element whose class and children can be updated individually. Each child is a tag,
-    /// optionally with attributes, and its content.
+    /// Adds an element whose class and children can be updated individually. Each child is given as
+    /// a pair: its tag name with any attributes, and its HTML content.
     pub fn add_live_element(
         &mut self,
         id: &str,

@@ -31,7 +31,8 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
-    /// Selects the targets, and the periods of their history, that the viewer may see.
+    /// The part of the fleet's history that the viewer may see: which targets, and during which
+    /// periods.
     pub part: Selection,
 
     /// All targets, sorted by name.
@@ -49,8 +50,8 @@ pub struct DisplayNames {
 }
 
 impl DisplayNames {
-    /// Builds the names for a fleet, deriving pseudonyms from `manager`. Pass `None` if there is no
-    /// public page.
+    /// Builds the display names for a fleet. Pseudonyms for the public page are derived from the
+    /// manager's identity, so `manager` may be `None` if there is no public page.
     pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> DisplayNames {
         DisplayNames::build(fleet, |target| {
             let manager = manager?;
@@ -119,8 +120,8 @@ impl DisplayNames {
         self.fleet_names.get(name).map_or(name, Name::as_str)
     }
 
-    /// Returns an event with the target's public name, or `None` unless it concerns a publicly
-    /// visible target.
+    /// Returns a copy of `event` that uses the target's public name. Returns `None` if the event is
+    /// not about a publicly visible target.
     pub fn public_event(&self, event: &Event) -> Option<Arc<Event>> {
         let mut event = event.clone();
         let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };

@@ -113,8 +113,8 @@ fn html_reply(html: String) -> Reply {
     with_policy(Reply::new(HTML, html), &policy)
 }
 
-/// Returns a CSV download. The file name includes the period, and is marked if the report is not
-/// final.
+/// Returns a CSV download. The file name includes the period, followed by `-not-final` if the
+/// report is not final yet.
 fn download(report: &Report, kind: &str, csv: String) -> Reply {
     let period = match report.request.month {
         Some(month) => month.to_string(),

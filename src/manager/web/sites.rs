@@ -75,8 +75,8 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
 }
 
-/// Returns whether `change` ends an agent's problem, and that problem is already listed as a site
-/// outage.
+/// Returns whether `change` marks the end of an agent's problem that is already listed in `sites`
+/// as an outage.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = Span { from: change.was.since, until: change.is.since };

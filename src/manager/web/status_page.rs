@@ -27,7 +27,7 @@ use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
-/// Normal number of targets per page.
+/// Maximum number of targets per page, unless more than this many need attention.
 const ROWS_MAX: usize = 200;
 /// Upper limit on the number of targets per page. Pages grow up to this size so that all targets
 /// that need attention fit on the first page.
@@ -36,7 +36,7 @@ const ENLARGED_ROWS_MAX: usize = 1_000;
 const EXPANDED_MAX: usize = 12;
 /// Maximum number of targets in the matrix of current problems.
 const PROBLEMS_MAX: usize = 8;
-/// Maximum number of rows in the table of current problems that fit on a phone's screen.
+/// Number of rows of the problem table that fit on a phone's screen.
 const PHONE_PROBLEMS_MAX: usize = 4;
 /// Maximum number of targets that are listed by name above the table of current problems.
 const PROBLEM_NAMES_MAX: usize = 100;
@@ -44,7 +44,7 @@ const PROBLEM_NAMES_MAX: usize = 100;
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
-/// Maximum number of targets that a group's heading names, apart from those that are down.
+/// Maximum number of targets named in a group's heading, not counting those that are down.
 const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
@@ -105,7 +105,8 @@ fn total_uptime(view: &View) -> Arc<UptimeSummary> {
     })
 }
 
-/// Returns whether a target needs attention.
+/// Returns whether a target needs attention: its state is not up, its certificate is due for
+/// renewal, or it has a partial outage.
 pub fn needs_attention(overall: &OverallStatus) -> bool {
     class(overall) != StateClass::Up || overall.cert_due || overall.partial_outage_since.is_some()
 }
@@ -129,7 +130,8 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
     targets
 }
 
-/// Returns the label for a category of states, given the targets in that category.
+/// Returns the label for `class`, given the targets in it. The unreachable class also holds targets
+/// that have no results, so it gets a more specific label if it holds only those.
 fn class_label<'t>(
     class: StateClass,
     targets: impl Iterator<Item = &'t ListedTarget>,
@@ -295,8 +297,9 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     out
 }
 
-/// Names the targets with problems in one paragraph, so that all of them are visible without
-/// scrolling. The paragraph is omitted or hidden if the table of problems already shows them all.
+/// Lists the targets that have problems in one paragraph, so that their names are visible without
+/// scrolling. The paragraph is omitted if the table of problems is short. If the table shows them
+/// all but is too long for a phone's screen, the paragraph appears only on phones.
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
     if problems.len() <= PHONE_PROBLEMS_MAX {
         return String::new();
@@ -457,8 +460,8 @@ fn add_table<'r>(
     for TargetRow { status, config } in rows {
         let name = status.name;
         let tags = config.tags.join(" ");
-        // Omit the address in public views, and for failing targets, whose detail line already
-        // shows it.
+        // Omit the address in public views. Also omit it for a target that has a problem, because
+        // the line with the problem's details already shows it.
         let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
         let address =
             if hides_address { String::new() } else { escape_html(&status.address.to_string()) };

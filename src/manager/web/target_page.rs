@@ -114,8 +114,9 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     page.add_verdict(class(status), &heading, ("p", labels.join(" · ")), explanation);
 }
 
-/// Formats tiles with the uptime for a day, a week and a month, and with the current latency. An
-/// uptime tile is empty if it would cover no more history than the previous one.
+/// Formats the tiles that show the current latency and the uptime over the last day, week and
+/// month. If the history is so short that an uptime tile would cover the same period as the
+/// previous one, that tile is left empty.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String; 5] {
     let name = view.fleet_name(status.name);
     let mut previous_window = format_window(0, age);
@@ -183,16 +184,16 @@ fn tile(title: &str, value: &str, note: &str) -> String {
     format!("<small>{title}</small><strong>{value}</strong><small>{note}</small>")
 }
 
-/// Chooses the chart's range: the last hour, which has more detail, if the history is short or a
-/// problem is recent, and otherwise the last day.
+/// Chooses the chart's default time range. This is normally the last day, but if the history is
+/// short or a problem began recently, it is the last hour, which shows more detail.
 fn default_range(view: &View, status: &TargetStatus<'_>, age: Duration) -> Series {
     let has_recent_problem =
         needs_attention(status) && status.since.is_some_and(|since| view.now.since(since) < HOUR);
     if age < 4 * HOUR || has_recent_problem { Series::LastHour } else { Series::LastDay }
 }
 
-/// Formats the links that switch the chart's time range. Omits ranges beyond the first one that
-/// covers the whole history, and returns an empty string if only one range remains.
+/// Formats the links that switch the chart's time range, from the shortest range up to the first
+/// one that covers the whole history. Returns an empty string if there would be only one link.
 fn range_links(selected: Series, age: Duration) -> String {
     let mut links = Vec::new();
     for range in Series::CHARTS {

@@ -244,8 +244,9 @@ impl AlertRule {
         matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
-    /// Returns how long to keep resending a recovery message. After a restart, Alertmanager forgets
-    /// its alerts but remembers whom it has notified, so a single recovery message could be lost.
+    /// Returns how long to keep resending a recovery message. Only Alertmanager needs this: after a
+    /// restart, it forgets its alerts but remembers whom it has notified, so a recovery that is
+    /// sent only once might never reach those recipients.
     pub fn ends_repeated_for(&self) -> Duration {
         let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
@@ -271,12 +272,12 @@ pub enum Subject {
     /// The event reports whether a target that is up overall can be reached from all locations.
     Locations(Name),
     Manager(Name),
-    /// The event reports whether an alert receiver accepts messages.
+    /// An alert receiver. Its events report whether it is accepting messages.
     Receiver(Name),
     /// The event reports whether an export is disabled because an environment variable is missing.
     Export(Name),
-    /// The event reports whether an agent is able to check the targets that no other agent has
-    /// results for.
+    /// The event reports whether this agent can check the targets that depend on it, meaning those
+    /// for which no other agent has results.
     Coverage(Name),
 }
 
@@ -294,7 +295,8 @@ impl Subject {
         }
     }
 
-    /// Applies `rename` to the name if it is the name of a target.
+    /// Applies `rename` to the subject's name if the subject refers to a target. Other subjects are
+    /// returned unchanged.
     pub fn renamed(self, rename: impl Fn(&Name) -> Name) -> Subject {
         match self {
             Subject::Target(name) => Subject::Target(rename(&name)),
@@ -322,8 +324,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// The time to subtract from the previous condition's duration, in milliseconds. This is time
-    /// that was not measured or is excluded from reports.
+    /// The number of milliseconds to subtract from the previous condition's duration, because they
+    /// were not measured or are excluded from reports.
     pub uncounted_ms: u64,
 }
 
@@ -385,7 +387,7 @@ impl Change {
         Some(self.counted())
     }
 
-    /// Returns how long the previous condition lasted, not counting time that was unmeasured or is
+    /// Returns how long the previous condition lasted, minus any time that was not measured or is
     /// excluded from reports.
     pub(crate) fn counted(&self) -> Duration {
         let elapsed = self.is.since.since(self.was.since);

@@ -61,8 +61,8 @@ fn write_templates(headers: &[HeaderTemplate], hides_secrets: bool) -> String {
     write_members(&members)
 }
 
-/// Joins members of the form `"key": value` into a JSON object. An empty list is serialized in the
-/// same way as an absent setting.
+/// Joins members of the form `"key": value` into a JSON object. If there are no members, returns
+/// the JSON string `""`, which stands for an absent setting.
 pub(super) fn write_members(members: &[String]) -> String {
     if members.is_empty() { quote("") } else { format!("{{ {} }}", members.join(", ")) }
 }

@@ -125,7 +125,8 @@ impl<'v> ParseContext<'_, 'v> {
         }
     }
 
-    /// Reports a problem of the form "expected X, found Y". `expected` is the part before the comma.
+    /// Reports a problem such as "expected a list, found 5". The caller supplies the first part
+    /// ("expected a list"), and a brief description of this value is appended.
     pub fn unexpected(&mut self, expected: &str) {
         let value = self.value;
         self.problems.add(value.at, self.path, || format!("{expected}, found {}", value.brief()));
@@ -186,7 +187,7 @@ impl<'v> ParseContext<'_, 'v> {
         self.or_report(parsed)
     }
 
-    /// Converts `result` to an `Option`, reporting an error with [`Self::unexpected`].
+    /// Converts `result` to an `Option`. If it is an error, reports it with [`Self::unexpected`].
     pub fn or_report<T>(&mut self, result: Result<T, impl AsRef<str>>) -> Option<T> {
         match result {
             Ok(value) => Some(value),

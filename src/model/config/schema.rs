@@ -41,7 +41,8 @@ pub trait Entry: Clone + Default {
 
 /// A struct field that stores the value of a key, as either `T` or `Option<T>`.
 pub trait KeyField<T> {
-    /// Whether the field is an `Option`, in which case any `Some` value is serialized.
+    /// Whether the field is an `Option`. If so, a `Some` value is serialized even if it equals the
+    /// default.
     const OPTIONAL: bool;
     fn set(&mut self, value: T);
     fn value(&self) -> Option<&T>;
@@ -85,7 +86,7 @@ pub struct Keys<'s, 'v> {
     object: Option<ParseContext<'s, 'v>>,
     /// The first [`MEMBERS_MAX`] members of `object`.
     members: Vec<json::Member<'v>>,
-    /// The output when serializing.
+    /// The keys and values that have been serialized so far.
     written: Vec<WrittenKey>,
     /// Whether the output is for display rather than for saving.
     hides_secrets: bool,
@@ -100,8 +101,8 @@ struct WrittenKey {
     always: bool,
 }
 
-/// Maximum number of members read from one JSON object. No valid object has this many, so for any
-/// further members only the key names are checked.
+/// Maximum number of members kept when parsing one JSON object. No valid object has this many. Any
+/// further members have their keys checked, but their values are ignored.
 const MEMBERS_MAX: usize = 64;
 
 impl<'v> Keys<'_, 'v> {
@@ -144,8 +145,8 @@ impl<'v> Keys<'_, 'v> {
         }
     }
 
-    /// Parses or serializes a key of any type. `read` parses a value and reports its problems, and
-    /// `write` serializes a value as JSON.
+    /// Parses or serializes the value of the key `name`, which can be of any type. `read` parses
+    /// the value and reports any problems with it. `write` serializes it as JSON.
     pub fn key<T, S: KeyField<T>>(
         &mut self,
         name: &'static str,
@@ -195,7 +196,7 @@ impl<'v> Keys<'_, 'v> {
         );
     }
 
-    /// Parses or serializes a password that may contain environment variables.
+    /// Parses or serializes a password that may refer to environment variables.
     pub(crate) fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
         let hides_secrets = self.hides_secrets;
         self.key(
@@ -543,8 +544,9 @@ pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, Str
         }
     }
 
-    // Skip the error from parsing the input as raw JSON, which is usually a syntax error. Among the
-    // other errors, a violated rule is more informative than a type mismatch ("expected ...").
+    // Skip the first error, which comes from parsing the input as raw JSON and is usually a syntax
+    // error. Of the rest, prefer a validation error to a type mismatch ("expected ..."), because it
+    // is more informative.
     let errors = &errors[1..];
     let violation = errors.iter().find(|error| !error.starts_with("expected"));
     Err(violation.unwrap_or(&errors[0]).clone())
@@ -556,8 +558,8 @@ fn json_interpretations(key: &str, value: &str) -> Vec<String> {
     let words: Vec<_> =
         value.split([',', ' ']).filter(|word| !word.is_empty()).map(quote).collect();
     let mut candidates = vec![value.to_string(), quote(value), format!("[{}]", words.join(","))];
-    // Treat a bare number as seconds. The `slow` threshold requires a unit instead, because there
-    // users more likely mean milliseconds.
+    // Treat a bare number as seconds, except for the `slow` threshold. That setting requires a
+    // unit, because users are more likely to mean milliseconds.
     if key != "slow" {
         if let Ok(seconds) = value.parse::<u32>() {
             candidates.push(quote(&format!("{seconds}s")));
@@ -566,8 +568,8 @@ fn json_interpretations(key: &str, value: &str) -> Vec<String> {
     candidates
 }
 
-/// Parses an object from its `"key":value` members. In the error, problems with any key other than
-/// `edited_key` are prefixed with their path.
+/// Parses an object from its `"key":value` members. In the error message, each problem is prefixed
+/// with its JSON path, unless it concerns `edited_key`.
 fn parse_members<T: Entry>(members: &[String], edited_key: &str) -> Result<T, String> {
     let json = format!("{{{}}}", members.join(","));
     let problems = match parse(json.as_bytes(), |cx| cx.entry()) {

@@ -1,8 +1,8 @@
 //! The JSON form of probe scripts and TLS settings.
 //!
-//! An agent always receives an explicit list of steps. The fleet file can name a preset instead, and
-//! has separate keys for TLS; [`Exchange::expand`] converts one form to the other. An HTTP preset
-//! becomes an [`HttpCheck`] instead, whose script is only its TLS handshake.
+//! An agent always receives an explicit list of steps. The fleet file can name a preset instead,
+//! and has separate keys for TLS; [`Exchange::expand`] converts these to steps. An HTTP preset is
+//! the exception: it becomes an [`HttpCheck`], and its script contains at most a TLS handshake.
 
 use std::sync::Arc;
 

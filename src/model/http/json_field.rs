@@ -74,7 +74,8 @@ fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
     }
 }
 
-/// A number in a form that is the same for `1`, `1.0` and `10e-1`. Unlike a float, it is exact.
+/// A number in canonical form, so that `1`, `1.0` and `10e-1` compare equal. Unlike a float, it is
+/// exact.
 #[derive(PartialEq, Default)]
 struct Decimal {
     is_negative: bool,

@@ -22,7 +22,8 @@ words! {
     /// Which redirects a check follows.
     #[derive(Default)]
     pub enum Redirects {
-        /// Follow redirects to the same host, ignoring `www.`, the scheme and the port.
+        /// Follow only redirects to the same host. The scheme, the port and a leading `www.` may
+        /// differ.
         #[default]
         SameHost = "same-host",
         Any = "any",
@@ -78,8 +79,8 @@ impl fmt::Display for StatusPattern {
     }
 }
 
-/// The options of an HTTP check that a plain send/expect script can't express, as written in a
-/// fleet file.
+/// The options of an HTTP check, as written in a fleet file. Includes only those that a plain
+/// send/expect script can't express.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HttpOptions {
     pub(crate) method: Option<String>,
@@ -99,10 +100,11 @@ pub(crate) fn is_credential(header: &HeaderTemplate) -> bool {
         || CREDENTIAL_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name))
 }
 
-/// An HTTP check as an agent runs it. For HTTPS, the target's script holds the TLS step.
+/// An HTTP check, in the form in which an agent runs it. It has no TLS settings: for HTTPS, the
+/// handshake is a step in the target's script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpCheck {
-    /// The name of the site, if it differs from the host in the target's address.
+    /// The web site's host name, if it differs from the host in the target's address.
     pub(crate) server_name: Option<String>,
     pub(crate) method: String,
     /// The path and query.
@@ -148,9 +150,9 @@ impl HttpCheck {
         self.body.is_some() || self.body_absent.is_some() || !self.json.is_empty()
     }
 
-    /// Returns whether the check must follow redirects to the final page in order to succeed. If
-    /// not, the site also counts as up when it redirects to a login page or to a location that the
-    /// agent can't reach.
+    /// Returns whether the check succeeds only if it reaches the final page after all redirects. A
+    /// non-strict check also accepts a redirect to a login page, or to a location that the agent
+    /// can't reach.
     pub(crate) fn is_strict(&self) -> bool {
         !self.status.is_empty() || self.needs_body() || self.has_credentials
     }

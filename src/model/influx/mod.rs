@@ -30,7 +30,8 @@ pub struct ExportRule {
 }
 
 impl ExportRule {
-    /// Checks that every environment variable in the rule is set and has a valid value.
+    /// Checks that every environment variable in the export's URL and proxy is set and has a valid
+    /// value.
     pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
         self.url.resolve(environment)?;
         if let Some(proxy) = &self.proxy {

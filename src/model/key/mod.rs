@@ -31,11 +31,11 @@ const SALT: &[u8] = b"tcpmon key 1";
 const LINE_PREFIX: &str = "tcpmon-key";
 
 words! {
-    /// The access to an agent that a key grants to a manager.
+    /// What a manager that holds a key may do with the agent.
     pub enum Rights {
         /// The manager may receive results.
         Read = "read",
-        /// The manager may also configure the agent.
+        /// The manager may receive results and configure the agent.
         Own = "own",
     }
 }
@@ -54,7 +54,7 @@ impl Key {
         Key { secret, rights, agent: None }
     }
 
-    /// Creates an agent's key that is not derived from a master key.
+    /// Creates a standalone key for `agent`, rather than deriving one from a master key.
     pub fn new(agent: Name, secret: [u8; SECRET_LEN]) -> Key {
         Key { secret, rights: Rights::Own, agent: Some(agent) }
     }

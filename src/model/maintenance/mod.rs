@@ -155,8 +155,8 @@ impl Weekly {
         let over_midnight = if self.to <= self.from { DAY_MS } else { 0 };
         let duration_ms = to_ms + over_midnight - from_ms;
 
-        // Start the search at least four days back, because an earlier occurrence may still be in
-        // progress and local time differs from UTC.
+        // Start the search on a Monday at least four days before `at`. The margin allows for an
+        // earlier occurrence that is still in progress, and for the time zone's offset from UTC.
         let monday = (at.0.saturating_sub(MONDAY_MS + 4 * DAY_MS)) / WEEK_MS * WEEK_MS + MONDAY_MS;
         for day in 0..21 {
             if self.days >> (day % 7) & 1 == 0 {

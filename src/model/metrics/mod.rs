@@ -19,8 +19,8 @@ pub type Labels<'a> = Vec<(&'static str, &'a str)>;
 /// The values of one metric, each with an optional extra label that distinguishes it.
 pub type Samples<'a> = Vec<(Option<(&'static str, &'a str)>, f64)>;
 
-/// The header of a metric family (see [`Exposition::family`]), together with the samples that one
-/// item contributes to the family.
+/// One item's samples of a metric, preceded by the header of the metric's family (see
+/// [`Exposition::family`]).
 pub type Metric<'a> = (&'static str, Samples<'a>);
 
 /// A writer for the Prometheus text format.
@@ -120,7 +120,8 @@ impl Exposition {
     }
 }
 
-/// Returns a single sample without an extra label, or no samples if `value` is `None`.
+/// Returns the samples of a metric that has a single value, and so needs no distinguishing label.
+/// The list is empty if `value` is `None`.
 pub fn one(value: Option<f64>) -> Samples<'static> {
     value.map(|value| (None, value)).into_iter().collect()
 }

@@ -48,7 +48,8 @@ pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
     Some(Record { seq, at, body: Body::Result(sample) })
 }
 
-/// Consumes `key`, a string value and a comma. The caller must reject values that contain escapes.
+/// Consumes `key`, a string value and a comma, and returns the value. Escape sequences are not
+/// decoded, so the caller must reject a value that contains any.
 fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l str> {
     let text = rest.strip_prefix(key)?;
     let (text, end) = text.split_at(text.iter().position(|byte| *byte == b'"')?);
@@ -57,8 +58,8 @@ fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l st
     Some(text)
 }
 
-/// Consumes `key`, a number of at most `max` and a comma. The key's length is a const parameter so
-/// that the comparison can be inlined.
+/// Consumes `key`, a number no greater than `max`, and a comma. The key's length is a const
+/// parameter so that the comparison can be inlined.
 fn number<const N: usize>(rest: &mut &[u8], key: &[u8; N], max: u64) -> Option<u64> {
     let digits = rest.strip_prefix(key)?;
     let (number, end) = leading_u64(digits)?;

@@ -48,7 +48,7 @@ pub struct Record {
 /// The payload of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
-    /// The result of one probe. Its `at` equals the record's.
+    /// The result of one probe. The sample and the record have the same timestamp (`at`).
     Result(Sample),
     /// The agent started.
     Start { version: String },
@@ -79,11 +79,13 @@ pub enum Body {
     },
     /// Scheduled probes of a target were skipped.
     Skip { target: Name, count: u64, why: SkipReason },
-    /// Replaces records `first..=seq`, which no longer exist.
+    /// A placeholder for the records `first..=seq`, which no longer exist.
     Gap { first: u64, why: GapReason },
-    /// Replaces the ordinary successful results `first..=seq` with statistics, to save space. If a
-    /// period needs several summary records, all of the statistics go in the first ones, and `of`
-    /// is empty in the rest.
+    /// Replaces the ordinary successful results `first..=seq` with statistics, to save space.
+    ///
+    /// Records that are kept can split a period into several ranges, each with its own summary. The
+    /// statistics for the whole period then go in the earliest summaries, and `of` is empty in the
+    /// rest.
     Summary { first: u64, of: Vec<TargetSummary> },
 }
 

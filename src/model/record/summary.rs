@@ -20,8 +20,8 @@ pub struct TargetSummary {
     pub p95_us: u64,
 }
 
-/// When results are reconstructed from a summary, every Nth result is given the 95th-percentile
-/// latency. This constant is N.
+/// One in this many results is given the 95th-percentile latency when results are reconstructed
+/// from a summary.
 const P95_EVERY: u64 = 20;
 
 impl TargetSummary {

@@ -11,8 +11,9 @@ use crate::base::keyword::words;
 
 /// Default timeout for a probe that has a script.
 ///
-/// Each round trip can lose a packet, which costs up to two seconds. Postfix also delays its
-/// greeting by six seconds to detect spammers (`postscreen_greet_wait`).
+/// It leaves time for lost packets, which can add up to two seconds to a round trip. It also covers
+/// the six seconds by which Postfix delays its greeting to detect spammers
+/// (`postscreen_greet_wait`).
 pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(9);
 pub const STEPS_MAX: usize = 32;
 /// Maximum length of each list of expected or rejected patterns in a script step.

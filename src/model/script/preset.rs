@@ -22,7 +22,7 @@ const NEGATIVE_REPLIES: &[&str] = &["4", "5"];
 /// PostgreSQL's SSLRequest and GSSENCRequest (protocol 3.0, "Message Formats").
 pub(crate) const POSTGRES_SSL_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
 pub(crate) const POSTGRES_GSS_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x30";
-/// The protocol version, 3.0, which follows the length of a StartupMessage.
+/// Protocol version 3.0, as encoded after the length field of a StartupMessage.
 pub(crate) const POSTGRES_VERSION: &[u8] = b"\0\x03\0\0";
 /// The header of PostgreSQL's ReadyForQuery message.
 pub(crate) const POSTGRES_READY: &[u8] = b"Z\0\0\0\x05";
@@ -37,9 +37,9 @@ pub struct Preset {
     pub path: Option<String>,
     /// HTTP: the expected statuses; empty for any 2xx or 3xx.
     pub status: Vec<StatusPattern>,
-    /// HTTP: text that must occur after the headers.
+    /// HTTP: text that the response body must contain.
     pub body: Option<String>,
-    /// The account to log in as. Only HTTP also takes a password.
+    /// The account to log in as. A password can be given only for HTTP.
     pub user: Option<String>,
     pub http: HttpOptions,
 }
@@ -98,7 +98,7 @@ impl Preset {
 /// The steps of a preset, split at the point where TLS can start.
 #[derive(Default)]
 struct Dialogue {
-    /// Reads what the server sends first.
+    /// The steps that read the server's greeting.
     greeting: Vec<Step>,
     /// Asks the server to start TLS; `None` if the protocol can't.
     upgrade: Option<Vec<Step>>,
@@ -192,9 +192,9 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         // Accept any of these replies: success, a switch to another authentication method, or an
         // error such as "Access denied".
         anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
-        // Fail on these errors, which the server reports only after the login. Each pattern must
-        // match from the first byte, so it starts with the packet length. The lengths assume
-        // English error messages.
+        // Fail on these errors, which the server reports only in reply to the login. Reject
+        // patterns are anchored at the start of the reply, so each must include the packet length.
+        // These lengths assume that the server's error messages are in English.
         reject: patterns(&[
             // 1040: Too many connections
             [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
@@ -250,7 +250,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
     // Don't treat AuthenticationOk as success, because PostgreSQL can still reject the user
     // afterwards if only reserved connection slots are free.
     let reply = Expect {
-        // Accept a request for a plain password, an MD5 hash, GSSAPI or SSPI.
+        // Count it as success if the server asks for a plaintext password, an MD5 hash, or GSSAPI
+        // or SSPI authentication.
         start: patterns(&[
             "R\0\0\0\x08\0\0\0\x03",
             "R\0\0\0\x0c\0\0\0\x05",
@@ -259,8 +260,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
         ]),
         anywhere: patterns(&[
             POSTGRES_READY,
-            // Accept a request for SASL. The pattern omits the message length, which varies with
-            // the mechanisms offered.
+            // Accept a request for SASL (authentication code 10). Match only the code, because the
+            // message length that precedes it varies with the mechanisms offered.
             b"\0\0\0\x0a",
             // Accept errors which show that the server is working: the login was refused, or the
             // database is missing or inaccessible.

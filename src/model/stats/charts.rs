@@ -96,11 +96,11 @@ pub struct Charts {
 /// The most recent bars of a series, with `N` values per bar.
 #[derive(Debug, Clone)]
 struct Bars<const N: usize> {
-    /// The number of the newest bar, counting bars from the Unix epoch.
+    /// The index of the newest bar, where bar 0 starts at the Unix epoch.
     number: u32,
     newest: [u32; N],
-    /// The earlier bars, newest first. Each value is a delta from the next newer bar, usually one
-    /// byte long.
+    /// The earlier bars, newest first. Each value is stored as its difference from the same value
+    /// in the following bar, which usually fits in one byte.
     older: Box<[u8]>,
 }
 
@@ -202,8 +202,8 @@ fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
 struct Latencies {
     /// The medians of completed bars. The newest bar's median is computed from `sample` on demand.
     medians: Bars<1>,
-    /// A sample of the newest bar's latencies, which keeps one in every `2^halved`. When the array
-    /// fills up, every other entry is discarded.
+    /// A sample of the newest bar's latencies, taken by keeping one in every `2^halved`. When the
+    /// array fills up, every other entry is discarded and `halved` is incremented.
     sample: [u16; SAMPLE_MAX],
     len: u8,
     halved: u8,

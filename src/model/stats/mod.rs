@@ -37,7 +37,8 @@ pub struct Histogram {
 pub fn bucket_of(us: u64) -> u16 {
     let top = u64::BITS - 1 - (us | 1).leading_zeros();
     let shift = top.saturating_sub(SUB_BITS);
-    // The result is at most 58 * 32 + 63, which fits in a `u16`.
+    // `shift` is at most 58 and `us >> shift` at most 63, so the result (at most 58 * 32 + 63) fits
+    // in a `u16`.
     ((shift << SUB_BITS) as u64 + (us >> shift)) as u16
 }
 
@@ -180,8 +181,8 @@ impl Ratio {
         self.scaled(1_000_000).map_or(f64::NAN, |part| part as f64 / 1e6)
     }
 
-    /// Returns one minus the ratio, in hundredths of a percent. The result is rounded up so that
-    /// any loss is visible.
+    /// Returns one minus the ratio, in hundredths of a percent. The result is rounded up, so that a
+    /// small loss is not reported as zero.
     pub fn missing(self) -> Option<u64> {
         self.hundredths().map(|part| 10_000 - part)
     }

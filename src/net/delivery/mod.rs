@@ -169,8 +169,8 @@ impl Delivery<'_> {
         let webhook = Webhook { endpoint, format: format.clone(), headers, timeout };
         let send = |message: &Notification| webhook.post(message, &|post| route.post(post));
         match format {
-            // Don't split or shorten PagerDuty messages, because each event is already sent in its
-            // own request.
+            // PagerDuty already gets one request per event, so there is nothing to split or shorten
+            // if a request is too large.
             PayloadFormat::PagerDuty => send(message),
             PayloadFormat::Alertmanager => oversize::send_split(message, &send),
             _ => oversize::send_shortened(message, &send),

@@ -75,9 +75,9 @@ impl<'a> Route<'a> {
         outcome.map_err(|error| self.explain(&error))
     }
 
-    /// Rewrites a connection error for display. It hides the proxy's URL if that came from an
-    /// environment variable, and suggests the `proxy` setting if the environment specifies a proxy
-    /// that isn't used.
+    /// Rewrites a connection error for display. If the proxy's URL came from an environment
+    /// variable, the URL is hidden. If the environment specifies a proxy but none is configured, a
+    /// hint about the `proxy` setting is added.
     fn explain(&self, message: &str) -> String {
         if let Some((_, url)) = &self.proxy {
             return url.conceal(message, self.environment);

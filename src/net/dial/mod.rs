@@ -68,11 +68,12 @@ impl DialResult {
         }
     }
 
-    /// Prepares the outcome for a check that expects the port to be closed.
+    /// Adjusts the outcome for a check that expects the port to be closed, so that an inconclusive
+    /// error can't make it pass.
     ///
-    /// An error such as `EPERM` makes a target unreachable, but the attempt may never have left
-    /// this host. Such a failure becomes [`FailureKind::Local`], so that the check neither passes nor
-    /// fails.
+    /// An error such as `EPERM` normally counts as "unreachable", but the connection attempt may
+    /// never have left this host. Such a failure becomes [`FailureKind::Local`], so that the check
+    /// neither passes nor fails.
     pub(crate) fn require_proof_of_closed_port(&mut self) {
         if !self.inconclusive {
             return;
@@ -212,8 +213,8 @@ pub fn dial(
     dialled
 }
 
-/// Connects to any address of a host, without retries or restrictions. Surplus connections are
-/// dropped.
+/// Connects to any address of a host, without retrying or filtering the addresses. If several
+/// connection attempts succeed, the extra connections are dropped.
 pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> DialResult {
     dial(resolver, &AddressFilter::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
 }
@@ -268,8 +269,8 @@ fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
 fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
     let SocketAddr::V6(addr) = addr else { return error };
     match error.kind() {
-        // Check for a missing IPv6 address, because `AddrNotAvailable` can also mean that the local
-        // ports are used up.
+        // `AddrNotAvailable` can mean that the host has no IPv6 source address or that it has run
+        // out of local ports, so check which it is.
         io::ErrorKind::AddrNotAvailable if lacks_ipv6_source_address((*addr).into()) => {
             io::Error::other("this host has no IPv6 address to connect from")
         }
@@ -282,8 +283,9 @@ fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
     }
 }
 
-/// Returns whether this host has no source address for `destination`. Connecting a UDP socket
-/// selects one without sending a packet or using a TCP port.
+/// Returns whether this host has no source address for `destination`. The test is to connect a UDP
+/// socket, which makes the kernel pick a source address without sending a packet or using a TCP
+/// port.
 fn lacks_ipv6_source_address(destination: SocketAddr) -> bool {
     let Ok(socket) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) else { return false };
     socket.connect(destination).is_err()

@@ -122,8 +122,8 @@ impl Query {
         let name = question.name()?;
         let record_type = RecordType::from_code(question.u16()?)?;
 
-        // Start reading answers at an offset equal to the query's length, because the reply repeats
-        // the question.
+        // The reply repeats the question after its header, so the answers start at an offset equal
+        // to the query's length.
         let records = Reader { message, offset: self.bytes.len() }.records(reply.answer_count)?;
         Some(records::answers_for(&name, record_type, &records))
     }

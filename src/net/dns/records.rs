@@ -71,7 +71,8 @@ impl<'a> Reader<'a> {
         Some(records)
     }
 
-    /// Reads a record's data, which must extend exactly to the end of the message.
+    /// Reads a record's data (RDATA). The caller must truncate `self.message` at the end of the
+    /// record. Returns `None` if the data is malformed or any bytes are left over.
     fn data(&mut self, record_type: RecordType) -> Option<String> {
         let data = match record_type {
             RecordType::A => Ipv4Addr::from(self.array::<4>()?).to_string(),

@@ -16,13 +16,14 @@ use crate::model::script::preset::{
 const REPLY_BYTES_MAX: usize = 4096;
 /// Maximum number of bytes kept of a MySQL server's greeting.
 const MYSQL_GREETING_BYTES_MAX: usize = 512;
-/// Maximum number of packets that are sent to a MySQL server. Logging in over TLS takes three
-/// packets.
+/// Maximum number of packets sent in reply to a MySQL server before the connection is closed. A
+/// login over TLS needs only three.
 const ANSWERS_MAX: u32 = 6;
 
 /// The header that makes an HTTP server close after its response (RFC 9112, 9.6).
 const CONNECTION_CLOSE: &[u8] = b"\nConnection: close\r\n";
-/// The start of an SSH server's version line, when other lines precede it.
+/// The start of an SSH server's version line. The leading newline makes it match after any banner
+/// lines that the server sends first.
 const SSH_VERSION_LINE: &[u8] = b"\nSSH-";
 /// PostgreSQL's AuthenticationOk message.
 pub(crate) const POSTGRES_AUTHENTICATED: &[u8] = b"R\0\0\0\x08\0\0\0\0";
@@ -91,7 +92,8 @@ enum Protocol {
     /// The server will close the connection after its response. We wait for that, because closing
     /// first might abort the request.
     AwaitingClose,
-    /// The session has ended, or can be ended by simply closing the connection.
+    /// No protocol-specific shutdown is needed: the session has already ended, or closing the
+    /// connection is enough to end it.
     Other,
 }
 
@@ -116,8 +118,8 @@ impl GracefulClose {
     fn identify(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
         self.protocol = match protocol_of(&self.received) {
-            // Don't answer the server's greeting if the client has already sent data, which counts
-            // as the answer.
+            // If the client has already sent data, the server treats that as the reply to its
+            // greeting, so don't send another reply.
             Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
             Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
             protocol => protocol,
@@ -174,7 +176,7 @@ impl GracefulClose {
         !self.has_sent && self.received.is_empty() && matches!(self.protocol, Protocol::Undecided)
     }
 
-    /// Returns whether closing gracefully may still involve sending something.
+    /// Returns whether a graceful close may still need to send data, such as a quit command.
     pub fn may_send(&self) -> bool {
         !matches!(self.protocol, Protocol::Banner | Protocol::AwaitingClose | Protocol::Other)
     }
@@ -185,8 +187,9 @@ impl GracefulClose {
         matches!(self.protocol, Protocol::MySql(_))
     }
 
-    /// Returns a reason not to send `request`, if the server would count it against this host as a
-    /// connection error.
+    /// Returns why `request` should not be sent, or `None` if it is safe to send. A request is
+    /// unsafe if the server would count it as a connection error from this host, as MySQL does when
+    /// asked for TLS that it doesn't offer.
     pub fn reason_not_to_send(&self, request: &[u8]) -> Option<&'static str> {
         match &self.protocol {
             Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {
@@ -249,8 +252,8 @@ fn protocol_of(received: &[u8]) -> Protocol {
     }
 }
 
-/// Returns whether a reply has ended. In SMTP and FTP, a first line such as `220-` opens a reply
-/// that lasts until a line has a code without the hyphen.
+/// Returns whether `reply` is complete. In SMTP and FTP, a hyphen after the code (`220-`) starts a
+/// multiline reply, which ends at a line whose code has no hyphen.
 fn is_complete_reply(reply: &[u8]) -> bool {
     if reply.len() >= REPLY_BYTES_MAX {
         return true;
@@ -303,7 +306,7 @@ enum MySqlAnswer {
     Wait,
     /// Send this packet, and wait for the next.
     Continue(Vec<u8>),
-    /// The login succeeded, and the server expects a command.
+    /// The login succeeded, so send `COM_QUIT` to end the session.
     Quit,
     Close,
 }

@@ -65,7 +65,8 @@ impl Access {
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_cross_site_embed() {
-            // Ignore any credentials, because browsers attach saved ones to cross-site requests.
+            // Ignore any credentials, because a browser sends saved credentials even when another
+            // site triggers the request.
             if self.is_public {
                 return Ok(Grant::Public);
             }
@@ -75,8 +76,8 @@ impl Access {
         match &self.token_file {
             Some(file) if presented.is_some() || !self.is_public => {
                 match verify_token(file, presented.and_then(extract_token), BASIC) {
-                    // Show the public page instead of an error, because the wrong password may have
-                    // been meant for a reverse proxy, which forwarded it.
+                    // Show the public page instead of an error. The password may not be meant for
+                    // us: a reverse proxy with its own login may have forwarded the header.
                     Err(_) if self.is_public && presented.is_some_and(is_basic_auth) => {
                         Ok(Grant::Public)
                     }

@@ -56,8 +56,8 @@ pub fn local_addr(listener: &TcpListener) -> Result<SocketAddr> {
 ///
 /// No packets are sent: connecting a UDP socket only looks up the route.
 pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
-    // Look up the route to an address reserved for documentation (RFC 5737, RFC 3849), which yields
-    // the default route.
+    // Use an address that is reserved for documentation (RFC 5737, RFC 3849). It should have no
+    // route of its own, so the lookup finds the default route.
     let remote = if any.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
     let local = UdpSocket::bind((any, 0)).and_then(|socket| {
         socket.connect(remote)?;
@@ -81,7 +81,7 @@ pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {
 /// Returns a connected pair of sockets, without opening a listener.
 #[cfg(unix)]
 pub fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {
-    // Use Unix domain sockets, since `TcpStream` can wrap any stream socket.
+    // Use Unix domain sockets. Despite its name, `TcpStream` can wrap any stream socket.
     let (ours, theirs) = UnixStream::pair()?;
     Ok((OwnedFd::from(ours).into(), OwnedFd::from(theirs).into()))
 }
@@ -149,8 +149,8 @@ pub fn serve_until<H>(
     }
 }
 
-/// Stops the accept loop on `bound` as soon as it has a free thread. Open connections are
-/// unaffected.
+/// Stops the accept loop that listens on `bound`. If all handler threads are busy, the loop stops
+/// once one becomes free. Open connections are unaffected.
 pub fn stop(should_stop: &AtomicBool, bound: SocketAddr) {
     should_stop.store(true, Ordering::SeqCst);
     // Connect in order to wake the accept loop. Errors can be ignored: they mean that the listener

@@ -46,8 +46,8 @@ pub(crate) struct EchoRequest {
 pub(crate) enum EchoOutcome {
     /// The destination replied. Contains the round-trip time that `ping` printed.
     Reply(Duration),
-    /// This router discarded the request because its TTL expired. BusyBox reports such requests as
-    /// lost instead.
+    /// The request's TTL expired at the router with this address. BusyBox's `ping` reports such
+    /// requests as lost instead.
     TimeExceeded(IpAddr),
     /// This host or a router could not deliver the request, for the given reason.
     Unreachable {
@@ -67,7 +67,7 @@ pub(crate) enum PingError {
     Exhausted(String),
 }
 
-/// Sends one echo request and waits for its outcome. The call can take a second longer than the
+/// Sends one echo request and waits for its outcome. This may block for up to one second beyond the
 /// request's timeout.
 pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let mut ping = Ping::start(request)?;
@@ -161,8 +161,9 @@ fn explain_spawn_error(error: &io::Error) -> PingError {
             "the ping program was not found; install it (iputils-ping on Debian) or add it to PATH"
                 .to_string()
         }
-        // Suggest `CAP_NET_RAW`, because Linux refuses to start a program whose file capabilities
-        // are outside the bounding set.
+        // Suggest `CAP_NET_RAW`, because `ping` often has it as a file capability. Linux then
+        // refuses to start `ping` if the service's or container's bounding set lacks that
+        // capability.
         _ => format!(
             "cannot start ping: {cause}; install a ping that this user may run, and allow \
              CAP_NET_RAW in the service or container"

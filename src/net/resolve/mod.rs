@@ -77,10 +77,11 @@ impl Resolver {
         }))
     }
 
-    /// Resolves `address` before `deadline`. The address that last accepted a connection is first.
+    /// Resolves `address`, waiting no later than `deadline`. The address that most recently
+    /// accepted a connection comes first in the result.
     ///
-    /// If the cached addresses are old, this waits for a lookup for at most half of the remaining
-    /// time, and then falls back on the cached addresses.
+    /// If the cached addresses are old, this waits up to half of the remaining time for a new
+    /// lookup, and then falls back on them.
     ///
     /// # Errors
     ///
@@ -107,8 +108,9 @@ impl Resolver {
         addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
     }
 
-    /// Returns whether a probe that started at `since` used outdated addresses, as defined by
-    /// [`CachedName::has_moved`]. Waits for a fresh lookup first, but no longer than `until`.
+    /// Waits for a fresh DNS lookup to finish, or until the deadline `until`. Then returns whether
+    /// a probe that started at `since` used outdated addresses, as defined by
+    /// [`CachedName::has_moved`].
     pub fn wait_for_address_change(
         &self,
         address: &HostPort,
@@ -128,7 +130,8 @@ impl Resolver {
         }
     }
 
-    /// Returns whether `address` has cached addresses that are stale, because lookups keep failing.
+    /// Returns whether the cached IP addresses for `address` have gone stale because lookups keep
+    /// failing. Returns `false` if none are cached.
     pub(crate) fn is_stale(&self, address: &HostPort) -> bool {
         let Some(host) = dns_name(address) else { return false };
         let state = lock(&self.0.state);
@@ -161,15 +164,16 @@ impl Resolver {
         was_pending
     }
 
-    /// Disregards the lookups of `address` that have failed so far, so that they don't make its
-    /// cache entry stale.
+    /// Resets the timer that marks the cache entry for `address` as stale when its lookups keep
+    /// failing. Only failures from now on count.
     pub(crate) fn excuse_failures(&self, address: &HostPort) {
         if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).excuse_failures(clock::mono());
         }
     }
 
-    /// Waits until a lookup of `host` has finished at or after `since`, but no longer than `until`.
+    /// Waits for a lookup of `host` to finish, giving up at `until`. Returns immediately if one has
+    /// already finished at or after `since`.
     fn wait_for_lookup<'r>(
         &'r self,
         mut state: MutexGuard<'r, ResolverState>,

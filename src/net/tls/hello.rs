@@ -36,8 +36,9 @@ pub enum Offer {
     #[default]
     Usable,
     /// Offers nearly all ciphers and groups, including those that this client can't use. A server
-    /// that has rejected the usable ones can then choose another, which shows that it works. Before
-    /// TLS 1.3, such a server also reveals its certificate.
+    /// that rejected the usable ones can then choose another, which shows that the server is
+    /// working. With versions older than TLS 1.3, the server also sends its certificate in
+    /// plaintext.
     Full,
 }
 
@@ -120,7 +121,8 @@ pub struct Client<'n> {
     pub offer: Offer,
     pub(super) random: [u8; 32],
     pub(super) session: [u8; 32],
-    /// The ephemeral private key. Each group uses as many bytes as it needs.
+    /// The ephemeral private key. Each key exchange group uses only as many of these bytes as it
+    /// needs.
     pub(super) secret: [u8; 48],
 }
 
@@ -151,8 +153,9 @@ impl Client<'_> {
         }
     }
 
-    /// Encodes the ClientHello (RFC 8446, section 4.1.2). `share` is a group and the client's key
-    /// share for it, and `cookie` is the extension to echo from a HelloRetryRequest.
+    /// Encodes the ClientHello (RFC 8446, section 4.1.2). `share` holds the key exchange group and
+    /// the client's public key for that group. `cookie` is the cookie extension from a
+    /// HelloRetryRequest, which is sent back unchanged.
     pub fn hello(&self, share: (usize, &[u8]), cookie: &[u8]) -> Vec<u8> {
         let mut out = vec![CLIENT_HELLO];
         write_length_prefixed(&mut out, 3, |out| {

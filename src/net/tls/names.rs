@@ -11,7 +11,8 @@ const DIRECTORY_NAME: u8 = 0xa4;
 
 const MAIL_ATTRIBUTE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 1];
 
-// The ASN.1 tags of string types. Values with any other tag are compared byte for byte.
+// The ASN.1 tags of string types. When distinguished names are compared, these strings are
+// normalized for case and whitespace. Values with any other tag are compared byte for byte.
 const TEXTS: [u8; 5] = [12, 19, 20, 22, 26];
 const WIDE_TEXT: u8 = 30;
 
@@ -57,8 +58,8 @@ pub fn all<'a>(certificate: &X509<'a>) -> impl Iterator<Item = (u8, &'a [u8])> {
     certificate.names().chain(subject).chain(addresses)
 }
 
-/// Returns whether `name` matches the name constraint `tree`, or `None` if the two cannot be
-/// compared.
+/// Returns whether `name` is within `tree`, the subtree given by an X.509 name constraint, or
+/// `None` if the two cannot be compared.
 pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
     match kind {
         DNS_NAME if name.starts_with(b".") => None,
@@ -97,7 +98,7 @@ pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
     }
 }
 
-/// Returns whether `name` is a proper subdomain of `end`, which may start with a dot.
+/// Returns whether `name` is a proper subdomain of the domain `end`. `end` may start with a dot.
 fn is_subdomain(name: &[u8], end: &[u8]) -> bool {
     let Some(prefix_len) = name.len().checked_sub(end.len()) else {
         return false;

@@ -70,8 +70,8 @@ impl X509<'_> {
     }
 }
 
-/// Maps an OID's last arc to a hash, in a family where SHA-256, SHA-384 and SHA-512 are numbered
-/// consecutively from `first`.
+/// Returns the SHA-2 hash that `arc`, the last component of an OID, identifies. The arcs `first`,
+/// `first + 1` and `first + 2` stand for SHA-256, SHA-384 and SHA-512.
 fn sha2_variant(arc: u8, first: u8) -> Option<Hash> {
     let index = usize::from(arc.checked_sub(first)?);
     [Hash::Sha256, Hash::Sha384, Hash::Sha512].get(index).copied()

@@ -24,7 +24,8 @@ struct SentQuery {
 
 /// A complete reply to one of the queries of a probe.
 struct Response {
-    /// The position of the answered query in the order of sending.
+    /// The index of the query that this reply answers, among the queries in the order they were
+    /// sent.
     index: usize,
     reply: Reply,
     message: Vec<u8>,
@@ -111,7 +112,8 @@ fn ask_over_udp(
 ) -> io::Result<Response> {
     let client = UdpClient::connect(addr)?;
     let interval = datagram::resend_interval(rounds, deadline);
-    // Each query has its own ID, so that a reply shows which queries were lost.
+    // Give each query its own ID. A reply then identifies the query that it answers, and so shows
+    // how many earlier ones went unanswered.
     let first_id = clock::random() as u16;
     for round in 1..=rounds {
         let id = first_id.wrapping_add(round as u16);

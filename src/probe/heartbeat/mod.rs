@@ -79,8 +79,8 @@ impl Inbox {
         Inbox { dir, has_listener: AtomicBool::new(false), table: Mutex::default() }
     }
 
-    /// Sets whether this process accepts HTTP requests. If it doesn't, an overdue heartbeat is not
-    /// counted as an outage.
+    /// Sets whether this process accepts HTTP requests. If it doesn't, no check-in can arrive, so
+    /// an overdue heartbeat is not counted as an outage.
     pub fn set_has_listener(&self, has_listener: bool) {
         self.has_listener.store(has_listener, Ordering::Relaxed);
     }

@@ -49,7 +49,7 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeO
 /// The result of [`probe_once`].
 pub(crate) struct HttpResult {
     pub(crate) sample: Sample,
-    /// An explanation for a successful result if a redirect was not followed.
+    /// If the probe succeeded without following a redirect that it received, a note that says so.
     note: Option<String>,
     /// The last connection, which the caller must close.
     pub(crate) connection: Option<OpenConnection>,
@@ -91,8 +91,8 @@ pub(crate) fn probe_once(
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
     sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
-    // Set a DNS lookup time. Without one, managers would interpret a `Local` failure as "no name
-    // server responded".
+    // Set the DNS lookup duration to zero, because managers interpret a `Local` failure without
+    // that duration as "no name server responded".
     sample.phases.dns = Some(0);
     sample
 }
@@ -176,8 +176,8 @@ impl Chain<'_> {
         }
     }
 
-    /// Replaces the connection in `result` with a connection to the current URL. If that is not
-    /// possible, returns the final result of the check.
+    /// Replaces the connection in `result` with a connection to the current URL. Returns `None` on
+    /// success, or the check's final verdict if the connection can't be made.
     fn reconnect(&self, result: &mut HttpResult) -> Result<Option<Verdict>, String> {
         let ProbeRequest { resolver, reach, target, retries, .. } = self.request;
         let mut certificate = Vec::new();
@@ -213,8 +213,8 @@ impl Chain<'_> {
             FailureKind::Local if self.is_forbidden(&hop.address) => {
                 self.navigation.stop_at(Obstacle::Forbidden, failure)
             }
-            // Earlier requests used up the probe's time, so report a timeout rather than a local or
-            // DNS failure.
+            // The probe's deadline has passed, so the real cause is that earlier requests took too
+            // long. Report a timeout, even if this connection failed with a local or DNS error.
             _ if now >= self.deadline => {
                 let text = format!("the timeout of {} ran out", format_duration(target.timeout));
                 Err(self.navigation.explain(Failure { why: FailureKind::Timeout, text }))
@@ -245,8 +245,10 @@ impl Chain<'_> {
     /// Ends the probe because the current connection has failed.
     fn fail(&self, failure: Failure) -> Next {
         let failure = with_address(&self.navigation.endpoint(), failure);
-        // Treat unsupported TLS after a redirect as if connecting had failed. In TLS 1.3, a missing
-        // client certificate is only reported after the client's handshake is done.
+        // If the server that we were redirected to needs an unsupported TLS feature, treat that as
+        // a failure to connect. This can happen on an established connection, because a TLS 1.3
+        // server only reports a missing client certificate after the client has finished its
+        // handshake.
         if failure.why == FailureKind::Unsupported && self.navigation.is_redirected() {
             return Next::Finish(self.navigation.stop_at(Obstacle::UnsupportedTls, failure));
         }

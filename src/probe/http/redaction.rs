@@ -18,8 +18,8 @@ pub(super) fn redact(check: &HttpCheck, text: &str) -> String {
     let mut secrets = Vec::new();
     for header in &check.headers {
         let value = header.value.expose();
-        // In a value such as `id:key`, also redact the key by itself. This doesn't apply if the
-        // colon ends a URL's scheme.
+        // In a value such as `id:key`, treat the part after the last colon as a secret too, unless
+        // the colon belongs to a URL's `://`.
         let key = value.rsplit(':').next().filter(|key| !key.starts_with("//"));
         let words = value.split([' ', ',', ';', '=', '"']).chain([value]).chain(key);
         secrets.extend(words.filter(|word| word.len() >= SECRET_BYTES_MIN).map(str::to_string));

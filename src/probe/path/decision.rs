@@ -6,7 +6,8 @@ use crate::model::PathEvidence;
 /// outage rather than a coincidence.
 pub(super) const WIDESPREAD_MIN: usize = 3;
 
-/// Whether the gateway or the ISP's router has replied to pings since the probe started.
+/// The state of a router (the gateway or the ISP's) that is pinged as a reference point for
+/// locating a fault. Only pings since the start of the probe count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reference {
     /// The agent has not found this router, and so can't ping it.
@@ -22,8 +23,8 @@ pub(super) enum Reference {
 /// response is still pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number of addresses or networks that have stopped responding since the most recent
-    /// response from any of them.
+    /// The number of addresses or networks that have stopped responding. Only those that stopped
+    /// after the latest response from any address or network count.
     pub silent: usize,
     /// The number of addresses or networks from which a response may still arrive.
     pub awaited: usize,
@@ -36,14 +37,16 @@ pub(super) struct Evidence {
     pub is_public: bool,
     /// Whether a public address has responded.
     pub has_public_answer: bool,
-    /// Whether any other host has responded, including the gateway and the ISP's router.
+    /// Whether any host other than the agent's own has responded, which shows that the LAN works.
+    /// The gateway and the ISP's router count too.
     pub has_lan_answer: bool,
     pub gateway: Reference,
     /// The state of the ISP's router: the first one beyond the gateway that has a public or
     /// carrier-NAT address.
     pub outer: Reference,
-    /// Counts of all unresponsive addresses, private and public. The `silent` count is zero unless
-    /// at least one private address has stopped responding.
+    /// Counts of the unresponsive addresses, both private and public. `silent` is zero unless at
+    /// least one of them is private, because failures of public addresses alone don't show that the
+    /// LAN is down.
     pub addresses: Tally,
     pub public_addresses: Tally,
     /// Counts of the unresponsive public networks, where a network is a /16 for IPv4 and a /32 for
@@ -110,8 +113,9 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
                 Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
             };
         }
-        // A reply from the ISP's router doesn't rule out an outage, because the router may be on
-        // the customer's premises. Decide by the number of unresponsive networks instead.
+        // The router that we take for the ISP's may be on the customer's premises, so its reply
+        // doesn't prove that the internet connection works. Decide by the number of unresponsive
+        // networks instead.
         Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
         Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
     };

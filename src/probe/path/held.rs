@@ -1,8 +1,9 @@
 //! Holds back the results of unanswered probes until their cause is known.
 //!
-//! The LAN or the internet connection can also fail briefly, and recover before a verdict is
-//! reached. The target is then probed again. If it responds, the interruption explains the failure
-//! and is reported as a short fault. Otherwise the failure is attributed to the target.
+//! A probe may go unanswered during a brief outage of the LAN or the internet connection that ends
+//! before the cause is determined. In that case, the target is probed again. If it responds, the
+//! failure is blamed on the outage, which is reported as a short fault. Otherwise the failure is
+//! blamed on the target.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,8 +15,8 @@ use super::{
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
-/// The longest time for which a probe result is held back while its cause is unknown. Detecting a
-/// silent router (three missed pings) takes about half as long.
+/// The longest time for which a probe result is held back while its cause is unknown. This is about
+/// twice the time needed to detect an unresponsive router (three missed pings).
 const HOLD_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of held-back probe results. At this limit, the monitor decides their causes
 /// without waiting for more evidence.
@@ -35,8 +36,8 @@ pub(super) struct Held<T> {
     /// The brief network outage during which the probe started, if any. If there were two, this is
     /// the one that ended last.
     interruption: Option<Interruption>,
-    /// The number of newer results that were queued behind this one when an extra probe of the
-    /// target was last requested.
+    /// How many newer results were queued behind this one when an extra probe of the target was
+    /// last requested. Another probe is only requested once that number changes.
     rechecked_at: Option<usize>,
 }
 
@@ -61,8 +62,8 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the earliest start time, later than `after`, of an unanswered probe whose result is
-    /// held back. Only probes of addresses in `scope` or farther away are considered.
+    /// Returns the start time of the oldest held-back probe that started after `after` and got no
+    /// response. Only probes of addresses in `scope` or a more distant scope are considered.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -107,7 +108,8 @@ impl<T> PathMonitor<T> {
         if self.counted(target) >= CONFIRMED_AFTER { Some(false) } else { None }
     }
 
-    /// Returns the number of consecutive failures that were attributed to a target.
+    /// Returns the number of consecutive unanswered probes that were blamed on the target rather
+    /// than on the agent's network.
     fn counted(&self, target: usize) -> u32 {
         self.peers.targets[target].as_ref().map_or(0, |peer| peer.counted)
     }
@@ -120,8 +122,8 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Records the held-back probe results whose cause is now known. For newly held-back results,
-    /// requests extra probes to find the cause.
+    /// Releases held probe results for recording once it is decided whether the agent's own network
+    /// is to blame. Requests extra probes to decide this for results that were only just held back.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
@@ -197,7 +199,8 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Returns whether the evidence shows that the target itself caused a failure.
+    /// Returns whether a failure counts against the target, which it does if the evidence shows
+    /// that the target itself caused it.
     fn is_counted(&self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
     }
@@ -221,8 +224,9 @@ impl<T> PathMonitor<T> {
         false
     }
 
-    /// Returns the latest brief outages of the LAN and of the internet connection, if they may have
-    /// caused the failure in `held`.
+    /// Returns the brief network outages that may have caused the failure in `held`, because they
+    /// were in progress when its probe started. Only the latest LAN outage and the latest internet
+    /// outage are considered.
     fn interruptions_at(&self, held: &Held<T>) -> impl Iterator<Item = Interruption> + use<T> {
         let started = held.started;
         let candidates =

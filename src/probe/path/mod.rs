@@ -32,16 +32,18 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations of the network's state, each of which takes time proportional
 /// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// How often the network's state is evaluated while probe results are held back. This is also the
-/// minimum time between tests of the connections to managers.
+/// How often the network's state is evaluated while any probe results are waiting for the cause of
+/// their failure to be determined. This is also the minimum time between the requests that are sent
+/// to managers to test the network.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the agent stops inferring internet outages from unresponsive hosts after a manager has
-/// rejected such an inference.
+/// After a manager rejects an internet outage that the agent inferred from unresponsive hosts, the
+/// agent waits this long before it infers another.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
-/// How often an ongoing network fault is recorded again. The interval must be under an hour,
-/// because a report reads only one hour of history from before its period.
+/// How often an ongoing network fault is recorded again. This must be under an hour, because a
+/// report looks back only one hour before its period to find faults that had already begun.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
-/// After a router has missed this many pings, other hosts are probed early to test the network.
+/// Number of pings that a router must miss before other hosts ("witnesses") are probed ahead of
+/// schedule to check whether the network is down.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
 
 /// A failure of the LAN or the internet connection.
@@ -77,8 +79,7 @@ pub(crate) struct PathSummary {
     pub findings: Findings,
     /// Whether the agent has determined the state of its network since it started.
     pub is_known: bool,
-    /// A counter that is incremented whenever the agent should send its managers a request to test
-    /// the network.
+    /// Incremented each time the agent should test its network by contacting its managers.
     pub queries: u64,
 }
 
@@ -89,7 +90,8 @@ pub(crate) enum Action<T> {
     /// Store a result. `is_excused` is set if the LAN or the internet connection caused the
     /// failure.
     Record { result: T, is_excused: bool },
-    /// Probe this target soon, because a response from it would show that the network works.
+    /// Probe the target with this index soon, to test the network. A response would show that the
+    /// network works.
     ProbeWitness(usize),
     /// Probe this target again now.
     Recheck(usize),
@@ -97,7 +99,7 @@ pub(crate) enum Action<T> {
     Report(Findings),
 }
 
-/// The details of a finished probe that the monitor uses.
+/// What the network monitor needs to know about a finished probe.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Observation {
     /// The target's index in the schedule.
@@ -131,7 +133,8 @@ struct Part {
     interruption: Option<Interruption>,
     /// The end time of the latest brief outage that has been reported.
     reported_until: Mono,
-    /// Whether the next evaluation should probe other hosts to test the network.
+    /// Whether the next evaluation should probe witnesses: other hosts whose responses would show
+    /// that the network works.
     wants_witnesses: bool,
 }
 
@@ -160,18 +163,19 @@ pub(crate) struct PathMonitor<T> {
     pub held_changes: u64,
     /// The targets for which a probe result has been held back since the last evaluation.
     newly_held: Vec<usize>,
-    /// The index of the target that failed last.
+    /// The index of the target that most recently failed to answer a probe.
     last_failed: usize,
     actions: VecDeque<Action<T>>,
     summary: PathSummary,
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// The earliest time at which the connections to managers may be tested again.
+    /// The earliest time at which the agent may next test its network by sending a request to its
+    /// managers.
     query_at: Mono,
     wants_query: bool,
-    /// When the network's state should next be evaluated, and the earliest time at which that is
-    /// allowed.
+    /// When the network's state should next be evaluated. `evaluate_not_before` may delay this, to
+    /// limit the rate of evaluations.
     evaluate_at: Option<Mono>,
     evaluate_not_before: Mono,
 }
@@ -183,8 +187,8 @@ impl<T> Default for PathMonitor<T> {
 }
 
 impl<T> PathMonitor<T> {
-    /// Creates a monitor without targets. `saved` holds the router positions that were found before
-    /// the agent restarted.
+    /// Creates a monitor without targets. `saved` is the route to the internet that was discovered
+    /// before the agent restarted, if any.
     pub fn new(
         reach: AddressFilter,
         is_own_address: fn(IpAddr) -> bool,
@@ -217,7 +221,7 @@ impl<T> PathMonitor<T> {
         self.summary
     }
 
-    /// Returns the positions of the gateway and the ISP's router, to be saved across restarts.
+    /// Returns the hop counts of the gateway and the ISP's router, to be saved across restarts.
     pub fn route(&self) -> Option<Route> {
         self.references.route
     }
@@ -226,8 +230,9 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the state of the target at `index`, and returns its held-back results. Set
-    /// `is_evidence` if probes of the new target at this index can show that the network works.
+    /// Resets the state at `index` for a new target, and returns the results that were held back
+    /// for the old one. Set `is_evidence` if a response from the new target would show that the
+    /// network works.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -273,8 +278,8 @@ impl<T> PathMonitor<T> {
             return None;
         };
 
-        // Reuse the address's scope only if the probe was answered. After a failure, the address
-        // may no longer be one of this host's own, so classify it again.
+        // Reuse the cached scope only if the probe was answered. A failure may mean that an address
+        // that belonged to this host no longer does, so classify it again.
         let address = match peer.address {
             Some(address) if is_unchanged && response == Response::Answered => address,
             _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
@@ -317,8 +322,9 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Retracts an internet outage that was inferred from unresponsive hosts, and infers no new one
-    /// for a while. A manager requests this when other agents can't reach the same targets either.
+    /// Retracts an internet outage that was only guessed from unresponsive hosts, and suspends such
+    /// guessing for a while. A manager requests this when other agents can't reach those hosts
+    /// either, which suggests that the hosts themselves are down.
     pub fn overrule_guess(&mut self, now: Mono) {
         self.overruled_until = now.after(OVERRULED_FOR);
         if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
@@ -349,8 +355,9 @@ impl<T> PathMonitor<T> {
         }
         match ping.purpose {
             Purpose::Outer if has_replied => {
-                // A reply from the ISP's router only ends an outage that was detected by pinging.
-                // An outage that was inferred from unresponsive hosts lies beyond that router.
+                // A reply from the ISP's router ends an outage only if the outage was detected by
+                // pinging. If it was inferred from unresponsive hosts, the fault lies beyond that
+                // router, so the reply proves nothing.
                 let fault = self.line.fault.or(self.line.suspected);
                 if fault.is_some_and(|fault| is_measured(fault.evidence)) {
                     self.end_fault(AddressScope::Public, ping.sent, now);
@@ -418,8 +425,9 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Ends the actual or suspected fault on the path to `scope`, unless the answered request was
-    /// sent before the fault began.
+    /// Ends the confirmed or suspected fault on the path to `scope`, following a response to a
+    /// request that was sent at `sent`. A fault that began after `sent` is kept, because the
+    /// response doesn't show that it is over.
     fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
@@ -431,13 +439,13 @@ impl<T> PathMonitor<T> {
         }
         part.recovered = now;
         if is_lan {
-            // Discard the missed pings to the ISP's router, because pings that were lost on the LAN
-            // reveal nothing about the internet connection.
+            // The LAN has recovered. Discard the earlier missed pings to the ISP's router: the LAN
+            // fault explains them, so they reveal nothing about the internet connection.
             self.references.outer.count_from(now);
             self.line.suspected = None;
         }
-        // Request a test of the connections to managers, so that the agent reconnects without
-        // delay.
+        // Request a test of the connections to managers. This cuts short the delay between
+        // reconnection attempts, so the agent reconnects now that the network is back.
         self.wants_query = true;
         self.report_findings(self.summary.findings.is_guessing);
     }
@@ -452,8 +460,8 @@ impl<T> PathMonitor<T> {
         address.scope == AddressScope::Public && self.reach.denial_reason(address.ip).is_none()
     }
 
-    /// Replaces the destination of the TTL-limited router pings if it is no longer the address of a
-    /// target or manager.
+    /// Picks a new destination for the TTL-limited pings that test the routers, if the current one
+    /// is no longer the address of a target or manager.
     fn choose_destination(&mut self) {
         self.peers.expire_contacts(self.line.answered.unwrap_or_default());
         let peers = &self.peers;
@@ -473,8 +481,9 @@ impl<T> PathMonitor<T> {
     fn evaluate(&mut self, now: Mono) {
         self.choose_destination();
         for scope in [AddressScope::Private, AddressScope::Public] {
-            // If every target affected by an outage has been removed, no response can ever end the
-            // outage, so end it here.
+            // End the outage if there are no routers to ping and no unresponsive hosts are left.
+            // This happens when all affected targets have been removed, in which case no response
+            // would ever end it.
             if self.part(scope).fault.is_some()
                 && !self.references.is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
@@ -527,8 +536,8 @@ impl<T> PathMonitor<T> {
         self.peers.census(scope, Period { answered, recovered: self.recovered(scope), now })
     }
 
-    /// Collects what is known about the network since `started`, when an unanswered request was
-    /// sent to an address in `scope`.
+    /// Collects the evidence about the network's health since an unanswered request was sent.
+    /// `started` is when it was sent, and `scope` is the scope of its destination address.
     fn evidence(
         &self,
         scope: AddressScope,
@@ -608,7 +617,8 @@ impl<T> PathMonitor<T> {
         Some(Fault { since: since.max(self.recovered(scope)), evidence })
     }
 
-    /// Requests probes whose responses would show whether the path to `scope` works.
+    /// Requests probes of witnesses: targets whose responses would show that the path to `scope`
+    /// works.
     fn ask_witnesses(&mut self, scope: AddressScope, now: Mono) {
         if !std::mem::take(&mut self.part_mut(scope).wants_witnesses) || self.is_cut_off(scope) {
             return;
@@ -617,8 +627,8 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Don't send extra pings once a router has missed one. They could exceed the router's rate
-        // limit, and so cause the three missed replies that indicate an outage.
+        // Don't send extra pings to a router that has already missed a reply. They could exceed its
+        // rate limit and make it miss three replies, which would look like an outage.
         let references = &mut self.references;
         let point =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
@@ -655,8 +665,8 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Returns the state that a router would reach if all further pings had the same outcome as the
-/// latest one.
+/// Predicts a router's state, assuming that a router that missed the latest ping stays silent, and
+/// that one that answered it keeps answering.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {
         Reference::Missing => state,

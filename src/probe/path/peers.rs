@@ -13,11 +13,12 @@ use crate::model::Mono;
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a manager or remote agent is remembered after the last contact with it, provided that
-/// other hosts keep responding.
+/// How long a manager or remote agent is remembered after the last contact with it. This is
+/// measured up to the latest response from a public address, so contacts don't expire during an
+/// internet outage.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
-/// Maximum number of managers and remote agents to track. A few are enough to distinguish an
-/// internet outage from a coincidence.
+/// Maximum number of managers and remote agents to track. A few are enough to tell an internet
+/// outage from hosts that happen to fail at the same time.
 const CONTACTS_MAX: usize = 32;
 /// The number of other targets that are probed early when a target does not respond.
 const WITNESSES_MAX: usize = 3;
@@ -53,11 +54,12 @@ pub(super) struct TargetPeer {
     pub address: Option<Address>,
     /// The outcome of the latest probe, or `None` before the first one.
     pub latest: Option<Response>,
-    /// The start times of the first and the latest probe in the current streak of unanswered
-    /// probes.
+    /// The start time of the first probe in the current streak of unanswered probes. `failed_at` is
+    /// the start time of the latest one.
     pub silent_since: Mono,
     pub failed_at: Mono,
-    /// The number of consecutive unanswered probes that were attributed to the target.
+    /// The number of consecutive unanswered probes that were blamed on the target rather than on
+    /// the agent's own network.
     pub counted: u32,
 }
 
@@ -65,8 +67,8 @@ pub(super) struct TargetPeer {
 struct ContactPeer {
     address: Address,
     is_manager: bool,
-    /// The time from which this manager or remote agent is considered unresponsive, unless another
-    /// message arrives.
+    /// When this manager or remote agent starts to count as unresponsive. This may be in the
+    /// future, and each new message postpones it.
     silent_since: Mono,
     active_at: Mono,
 }
@@ -74,7 +76,7 @@ struct ContactPeer {
 /// The time period over which a [`Census`] counts responding and unresponsive hosts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
-    /// The start time of the latest request that any of the counted hosts answered.
+    /// When the most recent successful request to any of these hosts was sent.
     pub answered: Option<Mono>,
     /// When the LAN or the internet connection last recovered. Failures before this time are
     /// outdated.
@@ -82,14 +84,14 @@ pub(super) struct Period {
     pub now: Mono,
 }
 
-/// Counts of the responding and unresponsive hosts that are in a given address scope, such as the
-/// LAN, or farther away.
+/// Counts of responding and unresponsive hosts. A census covers one address scope and all farther
+/// ones, so a census of the LAN also includes hosts on the internet.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// The start time of the first probe that failed after the last response from any host,
-    /// including probes of hosts that were already unresponsive.
+    /// The start time of the first probe that failed since any host last responded. Failed probes
+    /// of hosts that were already unresponsive count too.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -122,8 +124,9 @@ impl Peers {
         let previous = known.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // Don't expect regular messages from this manager, because the agent can test it at any
-            // time by reconnecting.
+            // A connection attempt doesn't imply that regular messages will follow, so use the
+            // longer timeout. The agent can reconnect at any time to test whether the manager still
+            // responds.
             Contact::ManagerReached => now.after(CONTACT_LIFETIME),
             Contact::ManagerUnanswered => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
@@ -139,8 +142,9 @@ impl Peers {
         self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
     }
 
-    /// Forgets the managers and remote agents whose last contact was at least [`CONTACT_LIFETIME`]
-    /// before `answered`, the time of the latest response from a public address.
+    /// Forgets the managers and remote agents that have been out of contact for at least
+    /// [`CONTACT_LIFETIME`]. That time is measured up to `answered`, when a public address last
+    /// responded, so an ongoing internet outage doesn't count towards it.
     pub fn expire_contacts(&mut self, answered: Mono) {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
@@ -181,7 +185,8 @@ impl Peers {
         has_target || contacts.any(|contact| contact.silent_since <= now)
     }
 
-    /// Counts the responding and unresponsive hosts in `scope` or farther away.
+    /// Counts the responding and unresponsive hosts whose address scope is `scope` or a more
+    /// distant one.
     pub fn census(&self, scope: AddressScope, period: Period) -> Census {
         let mut count = Count::default();
         let mut has_silent_target = false;
@@ -215,18 +220,18 @@ impl Peers {
 
         let mut census = count.finish();
         if !has_silent_target {
-            // Don't infer an outage unless a target in this scope is unresponsive. Managers and
-            // agents may have been stopped on purpose, and unresponsive public addresses alone
-            // don't show that the LAN is down.
+            // Don't infer a network outage unless a target in exactly this scope is unresponsive.
+            // Other hosts are not enough evidence: a manager or agent may have been stopped on
+            // purpose, and a public address can be unreachable while the LAN still works.
             census.addresses.silent = 0;
             census.networks.silent = 0;
         }
         census
     }
 
-    /// Chooses targets to probe in order to test the network, among those in `scope` or farther
-    /// away. The search starts at index `start`, and prefers networks in which no target has
-    /// failed.
+    /// Chooses targets to probe as a test of the agent's network. Only targets in `scope` or a more
+    /// distant address scope qualify. The search starts at index `start`, and prefers networks in
+    /// which no target has gone unanswered since `recovered`.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -277,8 +282,8 @@ struct Count {
 }
 
 impl Count {
-    /// Adds an unresponsive host. Returns whether it stopped responding only after the most recent
-    /// response from any host.
+    /// Adds an unresponsive host. Returns whether the failure is new, meaning that no host has
+    /// responded since this one went silent.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);

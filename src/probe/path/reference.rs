@@ -20,8 +20,9 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
-/// Stop using a router to test the network once it has missed this many pings in a row while still
-/// forwarding traffic. Otherwise a target's next real outage would be blamed on the network.
+/// The number of consecutive pings that a router may miss while still forwarding traffic, before it
+/// is no longer used to test the network. If it stayed in use, its silence would cause a target's
+/// next real outage to be blamed on the network.
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
@@ -30,12 +31,13 @@ const TTL_MAX: u64 = 8;
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
-/// The hop counts of the gateway and the ISP's router on the route to the internet. They are saved
-/// so that an agent that restarts during an outage can still ping these routers.
+/// The position of the ISP's router on the route to the internet, and whether the gateway can be
+/// pinged. This is saved so that an agent that restarts during an outage can still ping both
+/// routers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Route {
     pub outer_ttl: u64,
-    /// Whether the gateway replies to pings.
+    /// Whether the route has a gateway that replies to pings.
     pub has_gateway: bool,
     pub is_ipv6: bool,
 }
@@ -63,7 +65,7 @@ pub(crate) struct HopPing {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HopReply {
     TimeExceeded(IpAddr),
-    /// This router has no route to the destination.
+    /// The router at this address replied that it has no route to the destination.
     Unreachable(IpAddr),
     /// The destination itself replied.
     Echo,
@@ -111,7 +113,8 @@ impl Point {
         }
     }
 
-    /// Records that a packet that was sent at `sent` has passed this router.
+    /// Records that this router forwarded a packet, which shows that it was working. `sent` is when
+    /// the packet was sent.
     fn record_passage(&mut self, sent: Mono) {
         self.passed = self.passed.max(Some(sent));
         if self.misses > 0 && self.first_miss <= sent {
@@ -166,8 +169,8 @@ pub(super) struct ReferencePoints {
     /// The earliest time at which another round of pings may be sent ahead of schedule.
     early_round_at: Mono,
     search: Option<Search>,
-    /// The time after which any response from a public address starts a new search for the ISP's
-    /// router, or `None` if no search is needed.
+    /// The earliest time for the next search for the ISP's router, or `None` if no search is
+    /// needed. Once this time has passed, a response from a public address triggers the search.
     search_at: Option<Mono>,
     search_delay: Duration,
     /// The ping destination that was used in the last search for the ISP's router, if that search
@@ -217,8 +220,8 @@ impl ReferencePoints {
         if self.is_in_use() { self.outer.state(since) } else { Reference::Missing }
     }
 
-    /// Changes the address towards which the TTL-limited pings are sent. The routers' known hop
-    /// counts stay in use until a new search has checked them.
+    /// Changes the destination of the TTL-limited pings, and requests a new search for the ISP's
+    /// router. The current TTLs remain in use until that search finishes.
     pub fn set_destination(&mut self, destination: Option<IpAddr>) {
         self.destination = destination;
         self.search_at.get_or_insert(Mono(0));
@@ -227,16 +230,17 @@ impl ReferencePoints {
     /// Records a response from a public address to a request that was sent at `sent`.
     pub fn record_public_answer(&mut self, sent: Mono, now: Mono) {
         if self.outer.misses > 0 {
-            // Ping again now, so that a flapping connection doesn't make the router look
-            // unreliable.
+            // The connection works again, so ping the router now. Otherwise, if the connection is
+            // flapping, every ping could fall in an outage, and the router would seem to ignore
+            // pings.
             self.bring_forward(now);
         }
         self.gateway.record_passage(sent);
         self.outer.record_passage(sent);
     }
 
-    /// Returns whether to start searching for the ISP's router, with the responsive `address` as
-    /// the ping destination.
+    /// Returns whether to start searching for the ISP's router. The search would send pings with
+    /// increasing TTLs towards `address`, which is known to respond.
     pub fn wants_search(&self, address: IpAddr, now: Mono) -> bool {
         let Some(mut due) = self.search_at else {
             return false;
@@ -255,13 +259,14 @@ impl ReferencePoints {
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Abandons the router search if its destination is no longer the address of a target or
-    /// manager.
+    /// Abandons the search for the ISP's first router unless `is_peer` accepts its destination,
+    /// meaning that the address still belongs to a target or manager.
     pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
         self.search.take_if(|search| !is_peer(search.destination));
     }
 
-    /// Makes the next router pings due now, but at most once per ping interval.
+    /// Moves the next round of router pings forward, so that it runs as soon as possible. At most
+    /// one round per ping interval is moved forward.
     pub fn bring_forward(&mut self, now: Mono) {
         let at = now.max(self.earliest_ping());
         if now >= self.early_round_at && at < self.next_round {
@@ -339,8 +344,8 @@ impl ReferencePoints {
                 self.gateway.record_reply(router, ping.sent);
                 return true;
             }
-            // Count "unreachable" as a reply from the gateway, because many routers delete their
-            // default route while the internet connection is down.
+            // Count "unreachable" as proof that the gateway is up. Many routers send this reply
+            // while the internet connection is down, because they have deleted their default route.
             HopReply::Unreachable(router) if route.has_gateway => {
                 self.gateway.record_reply(router, ping.sent);
                 return true;
@@ -426,8 +431,8 @@ impl ReferencePoints {
         self.search_delay = (2 * self.search_delay).clamp(SEARCH_DELAY_MIN, SEARCH_DELAY_MAX);
     }
 
-    /// Saves the route and ends the search for the ISP's first router, which has just replied to
-    /// `ping`.
+    /// Ends the search for the ISP's first router and saves the route to it. `outer` is that
+    /// router, which has just replied to `ping`.
     fn adopt_route(&mut self, ping: &HopPing, gateway: Option<IpAddr>, outer: IpAddr) {
         self.route = Some(Route {
             outer_ttl: ping.ttl.into(),

@@ -5,10 +5,11 @@ use std::time::Duration;
 use super::Schedule;
 use crate::model::Mono;
 
-/// How soon a target should be probed when its response is needed to test the agent's network.
+/// The maximum delay before probing a witness: a target whose response would show that the agent's
+/// network works.
 pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
-/// Minimum time between two extra probes that test the agent's network, however many targets are
-/// unresponsive.
+/// Minimum time between witness probes, which are extra probes that test whether the agent's own
+/// network works. The limit is the same no matter how many targets are unresponsive.
 const WITNESS_SPACING: Duration = Duration::from_millis(200);
 
 impl Schedule {
@@ -27,8 +28,8 @@ impl Schedule {
         }
     }
 
-    /// Probes a target early, because a response from it would show that the network works. This
-    /// has no effect if the probe is due soon anyway.
+    /// Probes a target ahead of schedule as a "witness": if it responds, the agent's network works.
+    /// Does nothing if the target's next probe is due soon anyway.
     pub(crate) fn probe_witness(&mut self, index: usize, now: Mono) {
         let soon = now.after(WITNESSES_WITHIN);
         let at = self.others_at.max(now);

@@ -31,12 +31,12 @@ use rate_limit::{PortLoad, Ports};
 
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
-/// The shortest period over which the first probes of new targets are spread. With many targets,
-/// the period is [`FIRST_APART`] times their number.
+/// The minimum period over which the first probes of new targets are spread. The period is
+/// [`FIRST_APART`] per new target, but no shorter than this.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
-/// The maximum delay with which a scheduled probe may start. A probe is skipped if its delay
-/// exceeds this limit or half of its interval.
+/// How late a scheduled probe may start. A probe is skipped if it is late by more than this, or by
+/// more than half of its interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
 
 /// The assumed duration of a recheck (an extra probe that confirms a change). The estimate is
@@ -51,8 +51,8 @@ pub struct Job {
     pub started: Mono,
     /// Whether this is the target's first probe.
     pub is_first: bool,
-    /// The number of retries allowed, reduced if necessary to avoid a rate limit on the target's
-    /// port.
+    /// The number of retries allowed. It is reduced if the extra connections could trigger a rate
+    /// limit on the target's port.
     pub retries: u32,
     /// The index of the target's slot in the schedule.
     pub slot: usize,
@@ -74,13 +74,14 @@ struct Slot {
 
     /// The number of extra probes still to be made to confirm a change of state.
     rechecks: u32,
-    /// How often the target's port is probed, or `None` if no connection rate limit can apply.
+    /// The combined probe rate of all targets that share this target's host and port. `None` for
+    /// loopback targets and for checks that don't use TCP, which are not rate-limited.
     port: Option<PortLoad>,
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether `due` is a reserved time slot. Targets take turns to connect to a port while waiting
-    /// for a firewall ban to expire.
+    /// Whether `due` is this target's reserved turn to connect. During backoff, targets that share
+    /// a port take turns, so that a firewall ban can expire.
     has_turn: bool,
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
@@ -96,8 +97,8 @@ pub struct Schedule {
     /// The due times of probes, each with the index of its target's slot. An entry is obsolete if
     /// its time no longer matches the slot's `due`.
     due: BinaryHeap<Reverse<(Mono, usize)>>,
-    /// The earliest time at which an unresponsive target may trigger an early probe of another
-    /// target.
+    /// The earliest time for the next extra probe that tests the agent's network. When a target
+    /// stops responding, other targets are probed early, and this spaces those probes out.
     others_at: Mono,
 
     ports: Ports,
@@ -208,7 +209,8 @@ impl Schedule {
         first.into_iter().chain(second)
     }
 
-    /// Takes the events that have to be recorded.
+    /// Takes the pending events for the caller to record, such as skipped probes and the start or
+    /// end of a target's probing.
     pub fn take_events(&mut self) -> Vec<Body> {
         std::mem::take(&mut self.events)
     }
@@ -250,13 +252,13 @@ impl Schedule {
         let Some(slot) = &self.slots[job.slot] else {
             return false;
         };
-        // Compare the schedule offset (`phase`) too, because it changes if a target is removed and
-        // added again.
+        // Compare the schedule offset (`phase`) too, to detect a target that was removed and then
+        // added again with the same settings. Such a target gets a new offset.
         slot.due.is_none() && slot.phase == job.phase && has_same_probe(&slot.target, &job.target)
     }
 
-    /// Records how the port responded to a probe that made `tries` connection attempts. Returns
-    /// whether the response reveals a connection rate limit.
+    /// Records the outcome of a probe that made `tries` connection attempts. Returns whether the
+    /// outcome indicates that connections to the port are being rate-limited.
     pub(crate) fn record_connect(
         &mut self,
         job: &Job,
@@ -280,8 +282,9 @@ impl Schedule {
         self.ports.record(port, outcome, now)
     }
 
-    /// Resumes normal probing of a port that accepts connections again. Targets that were waiting
-    /// for their turn become due immediately.
+    /// Resumes normal probing of a port that accepts connections again. During the backoff, the
+    /// port's targets took turns to connect; those still waiting for their turn become due
+    /// immediately.
     fn end_backoff(&mut self, port: PortLoad, now: Mono) {
         for index in 0..self.slots.len() {
             let Some(slot) = &mut self.slots[index] else { continue };
@@ -391,11 +394,12 @@ impl Slot {
         }
     }
 
-    /// Records a result. If an extra probe (a recheck) should confirm it before the next regular
-    /// probe at `tick`, returns the time of that recheck.
+    /// Records whether a probe succeeded, and returns the time of an extra probe (a recheck) to
+    /// confirm that result, if one is needed.
     ///
-    /// Rechecks follow a result that differs from the previous one, or a first result that is a
-    /// failure. A recheck is omitted if it could still be running at `tick`.
+    /// Rechecks start when a target switches between success and failure, or when its first probe
+    /// fails. A recheck is skipped if it might not finish before the next regular probe, which is
+    /// due at `tick`.
     fn plan_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
         let recheck = self.target.recheck;
         let has_changed = std::mem::replace(&mut self.was_ok, is_ok) != is_ok;
@@ -423,8 +427,8 @@ impl Slot {
         budget.min(self.target.retries as usize) as u32
     }
 
-    /// Returns whether to slow down the target's probes: it has been refused often enough to count
-    /// as down, and a firewall may have banned this agent.
+    /// Returns whether to probe the target less often, in case a firewall has banned this agent.
+    /// This applies only once enough connections have been refused for the target to count as down.
     fn needs_backoff(&self, ports: &Ports, now: Mono) -> bool {
         let is_confirmed =
             self.refusals >= rate_limit::FAILURES_MIN.max(self.target.recheck.times + 1);
@@ -465,7 +469,7 @@ impl Slot {
     }
 }
 
-/// Returns a hash that identifies a host, or a host and port.
+/// Hashes a host, or a host and port, into a number that serves as its ID.
 pub fn host_no(host: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     host.hash(&mut hasher);

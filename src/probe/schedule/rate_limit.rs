@@ -1,17 +1,19 @@
 //! Keeps probes below the rate limits that firewalls put on new connections.
 //!
-//! The model is `ufw limit`, which rejects a client's sixth connection within 30 seconds. A rejected
-//! connection counts twice, so even a rate that is safe on a healthy port can renew a ban forever, and
-//! lock out everybody behind the agent's address. Three rules prevent that:
+//! Firewalls are assumed to behave like `ufw limit`, which rejects a client's sixth connection
+//! within 30 seconds, and counts each rejected connection twice. Once a ban has started, even a
+//! normally safe probe rate can therefore renew it forever, locking out everybody who shares the
+//! agent's IP address. Three rules prevent that:
 //!
 //! - **Budget.** Retries and rechecks may only use the capacity that regular probes leave free.
-//! - **Pacing.** If the regular probes alone exceed the limit, and the port accepts five connections
-//!   but not the next ones, they are slowed down to the limit for a while.
-//! - **Backoff.** Targets that keep being refused take turns at one connection per [`BACKOFF`], which
-//!   lets a ban expire. A ban looks like a stopped service, so this applies to both.
+//! - **Pacing.** If the regular probes alone exceed the limit, and the port starts failing after
+//!   five connections, the probes are temporarily slowed down to stay within the limit.
+//! - **Backoff.** If a port keeps refusing connections, its targets take turns, with one connection
+//!   per [`BACKOFF`] between them. This lets a ban expire. The rule also affects stopped services,
+//!   because they can't be told apart from a ban.
 //!
-//! A port that has accepted more than the limit allows is exempt from all three. This module does no
-//! I/O and takes the time as an argument.
+//! A port that has accepted more connections than the limit allows is exempt from all three rules.
+//! This module does no I/O and takes the time as an argument.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -28,12 +30,12 @@ pub(super) const BACKOFF: Duration = Duration::from_secs(16);
 /// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
 /// at full speed.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a frequently probed port (one whose probes exceed the firewall's rate limit) must keep
-/// failing before its probes slow down. Slowing down sooner would defeat the purpose of a short
-/// interval, which is to measure short outages precisely.
+/// How long a port must keep failing before its probes slow down, if it is probed faster than the
+/// firewall's rate limit allows. Slowing down sooner would defeat the purpose of a short interval,
+/// which is to measure short outages precisely.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
-/// How long probes are slowed down when a port's rate limit is first detected. The duration doubles
-/// each time the limit is detected again.
+/// How long a port is probed at a reduced rate after its rate limit is first detected. This period
+/// doubles each time the limit is detected again.
 const PACED_MIN: Duration = Duration::from_secs(300);
 const PACED_MAX: Duration = Duration::from_secs(86_400);
 
@@ -52,7 +54,8 @@ pub(super) struct PortLoad {
     /// A hash of host and port.
     pub id: u64,
     pub targets: u32,
-    /// The number of regular probes within [`WINDOW`].
+    /// The number of regularly scheduled probes to this port per [`WINDOW`], summed over all
+    /// targets.
     pub probes: u32,
 }
 
@@ -62,13 +65,14 @@ impl PortLoad {
         self.probes += WINDOW.as_millis().div_ceil(interval.as_millis().max(1)) as u32;
     }
 
-    /// Returns whether the regular probes alone exceed the firewall's presumed connection limit.
+    /// Returns whether the port is probed so often that the regular probes alone exceed the
+    /// firewall's presumed connection limit.
     fn is_fast(self) -> bool {
         self.probes as usize > CONNECTIONS_MAX
     }
 
-    /// Returns whether the regular probes alone could prolong a firewall ban. During a ban, the
-    /// firewall counts each probe twice.
+    /// Returns whether the regular probes alone could prolong a firewall ban. They count double
+    /// here, because the firewall counts each rejected connection twice.
     fn can_renew_ban(self) -> bool {
         2 * self.probes as usize > CONNECTIONS_MAX
     }
@@ -121,8 +125,8 @@ struct Port {
     is_unlimited: bool,
     paced_for: Duration,
     paced_until: Mono,
-    /// The earliest time at which another connection can be scheduled while probes of the port are
-    /// slowed down.
+    /// While the port is in backoff, its targets take turns to connect. This is the time of the
+    /// next turn that has not been reserved.
     next_turn: Mono,
 }
 
@@ -175,7 +179,8 @@ impl Ports {
         (now < port.paced_until && now < until).then_some(until)
     }
 
-    /// Returns whether to slow down the probes of targets that this port keeps refusing.
+    /// Returns whether probes to this port should back off because its connections keep failing,
+    /// which may be caused by a rate limit.
     pub fn needs_backoff(&self, load: PortLoad, now: Mono) -> bool {
         let Some(port) = self.0.get(&load.id) else {
             return false;
@@ -186,8 +191,8 @@ impl Ports {
         !load.is_fast() || now.since(port.failing_since) >= FAST_BACKOFF_AFTER
     }
 
-    /// Reserves and returns the next time at which a target may connect to a port whose probes are
-    /// slowed down.
+    /// Reserves the next free time slot for connecting to a port that is in backoff, and returns
+    /// the time of that slot.
     pub fn reserve_turn(&mut self, load: PortLoad, now: Mono) -> Mono {
         let port = self.0.entry(load.id).or_default();
         let turn = port.next_turn.max(now);
@@ -195,11 +200,12 @@ impl Ports {
         turn
     }
 
-    /// Returns the earliest time for the next connection, if the port has just recovered.
+    /// If the port has just started accepting connections again, returns the earliest time for the
+    /// next one.
     ///
-    /// The firewall still counts the refusals from before the recovery, so returning to full speed
-    /// immediately could start another ban. The wait is never longer than it would be during
-    /// backoff.
+    /// The refused connections still count towards the firewall's rate limit, so returning to full
+    /// speed immediately could trigger another ban. The wait is never longer than it would be
+    /// during backoff.
     pub fn recovering_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
         let port = self.0.get(&load.id)?;
         if load.is_fast() || port.is_unlimited || port.failures > 0 {
@@ -251,8 +257,8 @@ impl Ports {
     }
 
     /// Records a connection attempt that was not refused, for a port that is probed too rarely to
-    /// reach a rate limit. The port's entry is removed unless it had a refusal or an extra
-    /// connection within the firewall's counting window.
+    /// reach a rate limit. Stops tracking the port, unless it has had a refusal, retry or recheck
+    /// within the period over which a firewall counts connections.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;
@@ -267,8 +273,8 @@ impl Ports {
             return;
         }
         self.0.remove(&load.id);
-        // Free the empty map's memory, because just after startup it may have grown to hold every
-        // port.
+        // Release the map's memory once it is empty. Just after startup it may have held an entry
+        // for every port, and it would otherwise keep that capacity.
         if self.0.is_empty() {
             self.0.shrink_to_fit();
         }

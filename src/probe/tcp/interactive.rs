@@ -21,7 +21,8 @@ pub struct InteractiveConnection {
     pub peer: Option<(SocketAddr, Duration)>,
     /// An address that was tried first and did not respond quickly.
     pub slow: Option<SocketAddr>,
-    /// Time spent waiting that is not part of the response time.
+    /// Waiting time to exclude from the response time, such as a configured delay or the wait for
+    /// an unresponsive address.
     pub paused: Duration,
 }
 

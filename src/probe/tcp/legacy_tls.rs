@@ -1,9 +1,9 @@
 //! Remembers the targets whose servers accept none of the ciphers that this client implements.
 //!
-//! Their certificates can only be read by offering all ciphers ([`Offer::Full`]). Doing that in the
-//! first handshake avoids one refused connection per probe, which the server would log and a
-//! firewall would count. A target is remembered only while its probes succeed, so this shortcut
-//! can't prevent a target from recovering.
+//! Their certificates can only be read by also offering unimplemented ciphers ([`Offer::Full`]).
+//! For a remembered target, the first handshake already does so. This saves one rejected handshake
+//! per probe, which the server would log and a firewall would count. A target is forgotten as soon
+//! as a probe fails, so this shortcut can't keep it from recovering.
 
 use std::sync::Mutex;
 

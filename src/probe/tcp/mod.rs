@@ -27,8 +27,9 @@ use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
-/// The connect timeout for targets that have a script and use its default timeout. It is shorter
-/// than that timeout, so that adding a script doesn't delay the detection of an unreachable host.
+/// The connect timeout for a target that runs a script and has the default timeout for scripts.
+/// That default is longer, and applying it to connecting would delay the detection of an
+/// unreachable host.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A callback that probes the target's current addresses. Its argument is the time at which the
@@ -93,7 +94,8 @@ pub(super) fn repeat_if_moved(
         return Ok((sample, open));
     }
 
-    // Wait for a fresh DNS lookup only if the probe failed.
+    // If the probe failed, the host may have changed its address, so wait for a fresh DNS lookup.
+    // After a success, don't wait.
     let has_failed = !sample.ok() || sample.phases.connect.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
@@ -130,8 +132,8 @@ pub fn probe_once(
         return Ok((sample, open));
     }
 
-    // Try again only if the server rejected the offered ciphers. It has then ended the connection,
-    // so no graceful close is needed.
+    // Retry with all ciphers only if the server rejected those that were offered. In that case it
+    // has already ended the connection, so no graceful close is needed.
     if open.take_if(|open| open.connection.is_offer_refused).is_none() {
         return Ok((sample, open));
     }

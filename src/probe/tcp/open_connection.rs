@@ -19,14 +19,15 @@ use crate::sys::threads::{self, lock};
 /// How long a probe's own thread waits for the connection to close. The wait is also limited to a
 /// quarter of the probe interval.
 pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
-/// The time limit for closing a connection. It allows for servers that look up the client's name
-/// before sending their greeting.
+/// The time limit for closing a connection. It is long because closing may wait for the server's
+/// greeting, which some servers send only after a reverse DNS lookup of the client.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of connections that may be closing in the background, in total and per server.
 /// Any further connections are dropped after [`CLOSE_WAIT`].
 const BACKGROUND_MAX: usize = 256;
 const BACKGROUND_PER_SERVER_MAX: usize = 32;
-/// How long to wait for the greeting of an unknown server, in addition to twice the connect time.
+/// How long to wait for a greeting from a server that is not known to send one. Twice the connect
+/// time is added to this wait.
 const GREETING_WAIT: Duration = Duration::from_millis(5);
 /// Ports whose servers usually speak first: FTP, SSH, SMTP, POP3, IMAP and MySQL, with or without TLS.
 const GREETING_PORTS: [u16; 10] = [21, 22, 25, 110, 143, 465, 587, 993, 995, 3306];
@@ -57,7 +58,8 @@ pub struct OpenConnection {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum CloseStage {
-    /// The session is being ended as the server's protocol requires.
+    /// The client is ending the session at the application level, as the server's protocol
+    /// requires.
     Goodbye,
     /// Input is being discarded until the server closes the connection.
     Drain,
@@ -89,7 +91,7 @@ impl OpenConnection {
         }
     }
 
-    /// Makes closing wait briefly for a greeting, in case this server turns out to send one.
+    /// Allows the server a short time to send a greeting before the connection is closed.
     pub fn allow_greeting(mut self) -> OpenConnection {
         let wait = if GREETING_PORTS.contains(&self.addr.port()) {
             CLOSE_TIMEOUT
@@ -114,8 +116,9 @@ impl OpenConnection {
         clock::mono().since(began)
     }
 
-    /// Closes the connection without a background thread, for a program that is about to exit.
-    /// Waits up to `timeout` to end the session, and then briefly for the server to close.
+    /// Closes the connection without using a background thread, for use when the program is about
+    /// to exit. Spends up to `timeout` on ending the protocol session (for example with `QUIT`),
+    /// then waits briefly for the server to close its end.
     pub fn close_within(mut self, timeout: Duration) {
         if self.advance(clock::mono().after(timeout), CloseStage::Goodbye) {
             self.advance(clock::mono().after(CLOSE_WAIT), CloseStage::Drain);
@@ -124,8 +127,8 @@ impl OpenConnection {
 
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
-        // Half of the background closing threads are reserved for connections that still have to
-        // send a quit command.
+        // Connections that still have to send a quit command may use all of the background threads.
+        // Other connections are limited to half, so that they can't crowd those out.
         let may_send =
             self.stage == CloseStage::Goodbye && self.connection.graceful_close.may_send();
         let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };

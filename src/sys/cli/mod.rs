@@ -61,7 +61,7 @@ pub struct Program {
     /// The name that prefixes the help and error messages, such as `tcpmon-manager watch`.
     pub name: &'static str,
     pub about: &'static str,
-    /// Complete usage lines, each starting with the name.
+    /// Complete usage lines, each starting with `name`.
     pub usage: &'static [&'static str],
     /// One help line per option, in the format that [`Opt`] describes.
     pub opts: &'static [&'static str],

@@ -61,8 +61,8 @@ pub enum FileMode {
     /// The permissions are copied from the file being replaced. If there is no such file, the umask
     /// determines them.
     Preserve,
-    /// Like `Preserve`, but removes all access for other users. If there is no file to replace,
-    /// only the owner has access.
+    /// Like `Preserve`, but clears the permission bits for "others" (`chmod o-rwx`). If there is no
+    /// file to replace, only the owner has access.
     PreserveUnlessPublic,
 }
 

@@ -62,8 +62,8 @@ fn device(dir: &Path) -> Option<u64> {
     disk::metadata(dir).ok().map(|found| found.device)
 }
 
-/// Returns the device number of the parent file system, on which the one that holds `dir` is
-/// mounted.
+/// Returns the device number of the parent file system. For example, if `dir` is on a disk mounted
+/// at `/mnt/data`, this is the device that holds `/mnt`.
 fn parent_device(dir: &Path) -> Option<u64> {
     let own = device(dir);
     // Canonicalize first, because the ancestors of a relative or symlinked path are not the real
@@ -77,8 +77,8 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
     std::process::exit(1);
 }
 
-/// Fails if the ID stored in `dir` is not `id`. This happens when the program's disk has been
-/// unmounted, exposing another data directory at the mount point.
+/// Fails if `dir` holds an ID other than `id`. This can happen when the disk with the data
+/// directory is unmounted, and another data directory beneath the mount point becomes visible.
 pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
     match read_id(dir) {
         Some(found) if found != id => Err(Error::new(format!(

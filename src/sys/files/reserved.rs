@@ -12,8 +12,8 @@ use super::{
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 
-/// The headroom in a spare file, which is preallocated for saving a value when the disk is full.
-/// The file's size is twice that of the value plus this many bytes.
+/// The extra space in a spare file, which is preallocated so that a value can be saved when the
+/// disk is full. The file's size is twice the length of the serialized value, plus this many bytes.
 const SPARE_BYTES_MIN: usize = 16 * 1024;
 
 /// Saves a value as JSON, falling back to a preallocated spare file if the disk is full. Returns
@@ -39,9 +39,11 @@ pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
     Ok(true)
 }
 
-/// Loads a value from the spare file if one was saved there on a full disk, and otherwise from
-/// `path`. Returns `None` if the file is missing or corrupt; `description` names the expected
-/// content in the log.
+/// Loads a value from `path`, or from its spare file if the value was saved there because the disk
+/// was full.
+///
+/// Returns `None` if the file is missing or corrupt. `description` says what the file should
+/// contain, for use in log messages.
 pub fn load_with_spare<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
     let spare = read_bounded(&spare_path(path), FILE_BYTES_MAX).unwrap_or_default();
     let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();

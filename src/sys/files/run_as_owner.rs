@@ -34,7 +34,8 @@ const CHILD_MARKER: &str = "@attend";
 const EXIT_NOT_FOUND: i32 = 3;
 /// The exit code with which a child reports that it was denied access.
 const EXIT_PERMISSION_DENIED: i32 = 4;
-/// Maximum number of bytes to buffer per line when relaying a child process's output.
+/// Maximum number of bytes to buffer when relaying a child process's output line by line. Longer
+/// lines are relayed in parts.
 const PART_BYTES_MAX: u64 = 1 << 20;
 
 /// The output of a file operation, or `None` if it found nothing.
@@ -256,10 +257,10 @@ mod unix {
     /// Maximum number of symlinks followed in one path, as on Linux.
     const LINKS_MAX: usize = 40;
 
-    /// Returns this process's user ID, for which the standard library has no function.
+    /// Returns this process's user ID. The standard library has no equivalent of `getuid`.
     ///
-    /// On Linux, the ID is read from the owner of a new socket. Not every kernel records a socket's
-    /// owner, so other systems run `id`.
+    /// On Linux, this creates a socket and reads its owner. Other kernels may not record a socket's
+    /// owner, so there it runs `id -u` instead.
     fn uid() -> io::Result<u32> {
         if cfg!(not(target_os = "linux")) {
             static UID: LazyLock<Option<u32>> = LazyLock::new(|| {
@@ -330,7 +331,8 @@ mod unix {
                 .ok()?
                 .join(remaining.iter().rev().collect::<PathBuf>());
             let rest = if rest.as_os_str().is_empty() { ".".into() } else { rest };
-            // Never run with root's group, which could grant more access than the user has.
+            // Never run with root's group, which could grant more access than the user has. Use the
+            // user ID as the group ID instead.
             let gid = if metadata.gid() == 0 { metadata.uid() } else { metadata.gid() };
             Some(Owner { uid: metadata.uid(), gid, dir: owner_dir, rest })
         }
@@ -362,8 +364,9 @@ mod unix {
     /// Finds a non-root user who can replace `entry` in `dir`. Returns the directory that the user
     /// controls, and metadata that identifies the user.
     ///
-    /// This is the owner of the nearest ancestor that does not belong to root or, in a shared
-    /// directory such as `/tmp`, the owner of the entry itself.
+    /// The user is the owner of the nearest directory, from `dir` upwards, that root does not own.
+    /// If root owns them all but `dir` is shared, like `/tmp`, the user is the owner of `entry`
+    /// itself.
     fn find_controlling_user(dir: &Path, entry: &OsString) -> Option<(PathBuf, Metadata)> {
         for ancestor in dir.ancestors() {
             match fs::metadata(ancestor) {

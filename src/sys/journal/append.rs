@@ -44,7 +44,7 @@ pub struct SyncJob {
     /// The journal position (last sequence number and record counts) up to which this fsync makes
     /// records durable.
     pub end: SegmentHeader,
-    /// The number of record bytes that this job makes durable.
+    /// The total size in bytes of the records that this job makes durable.
     unsynced_bytes: usize,
     outcome: OnceLock<Result<()>>,
 }
@@ -80,8 +80,8 @@ impl OpenSegment {
         }
     }
 
-    /// Truncates the file to the part that has been fsynced. If another program has truncated the
-    /// file in the meantime, the unsynced bytes are still removed from its end.
+    /// Truncates the file to remove the bytes that haven't been fsynced. If another program has
+    /// shortened the file, that number of bytes is still removed from its current end.
     fn truncate_to_durable(&self) -> io::Result<()> {
         let not_durable = self.bytes - self.durable_bytes;
         let left = disk::file_metadata(&self.file)?.bytes.saturating_sub(not_durable);

@@ -86,8 +86,9 @@ impl Follower {
         Ok(())
     }
 
-    /// Like [`Follower::read`], but reads from `lines` that have not been written to disk yet.
-    /// Missing records are reported as deleted.
+    /// Like [`Follower::read`], but reads from `lines`, which holds records that have not been
+    /// written to disk yet. Any records that are missing before or between those lines are reported
+    /// as deleted.
     pub fn read_lines(
         &mut self,
         lines: &[u8],

@@ -16,14 +16,16 @@ use crate::sys::journal::segment::{Item, Scanner, SegmentHeader, Totals};
 pub struct Segment {
     pub path: PathBuf,
     pub base: SegmentHeader,
-    /// The last sequence number in the segment. An empty segment uses the number that precedes it.
+    /// The last sequence number in the segment. For an empty segment, this is one less than the
+    /// number that its first record would have.
     pub last: u64,
     pub bytes: u64,
 }
 
 impl Segment {
-    /// Scans the segment file and returns its actual last sequence number and record counts. An
-    /// index opened with [`Depth::Tails`] infers these without reading the records.
+    /// Scans the segment file and returns its actual last sequence number and record counts. These
+    /// may differ from the values in an index opened with [`Depth::Tails`], which are inferred
+    /// without reading the records.
     pub fn end(&self) -> Result<SegmentHeader> {
         let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
         Ok(read.map_or(self.base, |(found, totals)| SegmentHeader {
@@ -35,17 +37,17 @@ impl Segment {
 
     /// Returns the checksum of the line that covers sequence number `seq`.
     ///
-    /// That line may be a gap or summary record, except in a compacted segment, where such lines
-    /// yield `None`. Callers usually ask about a recent record, so the end of the file is searched
-    /// first.
+    /// If that line is a gap or summary record in a compacted segment, returns `None`, because the
+    /// line may have been created locally and no peer would know its checksum. The end of the file
+    /// is searched first, because callers usually ask about a recent record.
     pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
         for bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
             let mut scanner = Scanner::open(&self.path, seq)?;
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // Ignore gap and summary records in a compacted segment, because they may have
-                    // been created locally, in which case no peer knows their checksums.
+                    // In a compacted segment, return `None` for a gap or summary record. Local
+                    // compaction may have created it, in which case no peer knows its checksum.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -132,8 +134,8 @@ const BLOCK_BYTES: u64 = 4096;
 pub enum Depth {
     /// Read every line of every segment, which detects corruption anywhere.
     Everything,
-    /// Read only each segment file's header, and the records in the newest segment of each agent
-    /// run (epoch).
+    /// Read the header of every segment, but read records only from the newest segment of each
+    /// agent run (epoch).
     Tails,
 }
 
@@ -157,8 +159,8 @@ impl Index {
             };
             let path = dir.join(&found.name);
             if let Some((segment, totals)) = read_segment(&path, from_name, until, &mut warnings)? {
-                // Take the record counts from the segment that ends last. After a failed fsync,
-                // that may not be the newest segment.
+                // Take the record counts from the segment that reaches the highest sequence number.
+                // Segments can overlap after a failed fsync, so that may not be the newest one.
                 let is_last = known.is_none_or(|known| known.last() <= segment.last);
                 let epoch = segment.base.epoch;
                 index.add(segment);
@@ -318,8 +320,9 @@ impl Index {
     }
 
     /// Returns the sequence numbers within `segment` at which an overlapping segment starts or
-    /// ends, each as an empty `InFlight` range. Compaction must not merge records across these
-    /// boundaries, because a reader may switch segments there.
+    /// ends. A reader may switch segments at these points, so compaction must not merge records
+    /// across them. Each is returned as an empty `InFlight` range, because compaction never merges
+    /// across the boundary of such a range.
     pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
@@ -352,8 +355,9 @@ impl Index {
         remove(&next.path).map(|()| true)
     }
 
-    /// Frees space by deleting the oldest segment file, unless it is the newest one of the agent's
-    /// current run (`live`). Readers that still need its records will receive a gap record instead.
+    /// Frees space by deleting the oldest segment file. The newest segment of the agent's current
+    /// run (`live`) is never deleted. Readers that still need the deleted records will receive a
+    /// gap record instead.
     pub fn drop_oldest(&mut self, live: Epoch) -> Result<Option<Segment>> {
         let oldest = self.epochs.first().filter(|e| e.epoch != live || e.segments.len() > 1);
         let Some(oldest) = oldest.map(|e| e.segments[0].clone()) else { return Ok(None) };
@@ -385,8 +389,9 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
     Ok(names)
 }
 
-/// Reads a segment's metadata, or returns `None` if nothing in it is readable. If `until` is given,
-/// it is assumed to be the last sequence number, and the records are not scanned.
+/// Reads a segment's metadata, or returns `None` if nothing in the segment is readable. If the
+/// caller passes the segment's last sequence number as `until`, the records are not scanned to find
+/// it.
 fn read_segment(
     path: &Path,
     from_name: SegmentHeader,
@@ -443,8 +448,8 @@ fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Tota
     Ok((scanner.next - 1, totals))
 }
 
-/// If `line` is a gap or summary record, returns why the records that it replaces are missing.
-/// Returns `None` for other lines, without parsing them.
+/// If `line` is a gap or summary record, which stands in for missing records, returns why they are
+/// missing. Returns `None` for other lines, without parsing them.
 pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapReason> {
     let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
     if !line.starts_with(prefix.as_bytes()) {

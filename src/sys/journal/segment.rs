@@ -51,8 +51,8 @@ impl std::ops::AddAssign for Totals {
     }
 }
 
-/// The header line of a segment file. It identifies the agent run (epoch) and counts that run's
-/// earlier records.
+/// The header line of a segment file. It identifies the agent's run (epoch), and holds the number
+/// of records in that run before this segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SegmentHeader {
     pub agent: Id,
@@ -61,8 +61,8 @@ pub struct SegmentHeader {
     pub order: u64,
     /// The last sequence number before this segment.
     pub last: u64,
-    /// The number of records that were stored, summarised and dropped before this segment, in the
-    /// same agent run (epoch).
+    /// Separate counts of the stored, summarised and dropped records that precede this segment in
+    /// the same agent run (epoch).
     pub totals: Totals,
     /// Whether the segment has been compacted, or was found not to be worth compacting.
     pub thinned: bool,
@@ -80,8 +80,8 @@ impl SegmentHeader {
         format!("{:08}-{}-{:020}.jsonl", self.order, self.epoch, self.last + 1)
     }
 
-    /// Parses a segment's file name into the agent run's ordinal number, the run's ID (epoch) and
-    /// the first sequence number.
+    /// Parses a segment's file name. Returns the run's ordinal number, its epoch, and the segment's
+    /// first sequence number.
     pub fn parse_name(name: &str) -> Option<(u64, Epoch, u64)> {
         let mut parts = name.strip_suffix(".jsonl")?.split('-');
         let order = parts.next()?.parse().ok()?;
@@ -165,7 +165,8 @@ pub struct Scanner {
     pub(super) reader: LineReader<File>,
     /// The next expected sequence number.
     pub next: u64,
-    /// The sequence numbers that the buffered line covers, if that line has yet to be returned.
+    /// The sequence numbers of the line in the reader's buffer, if that line is still waiting to be
+    /// returned. This is the case after reporting a hole before the line, and after `unread`.
     held: Option<SeqSpan>,
     /// The number of corrupt lines so far, including a corrupt header.
     pub damaged: u64,
@@ -230,7 +231,8 @@ impl Scanner {
         self.held = Some(span);
     }
 
-    /// Advances to the next intact line that covers unseen sequence numbers.
+    /// Advances to the next undamaged line that isn't entirely a duplicate of earlier records, and
+    /// returns its range of sequence numbers.
     fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
             match self.reader.read_line() {

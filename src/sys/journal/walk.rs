@@ -27,15 +27,18 @@ pub struct Walked {
     /// One past the last sequence number.
     pub next: u64,
     pub damage: Vec<DamagedLines>,
-    /// The number of unexpected duplicate sequence numbers.
+    /// The number of duplicate sequence numbers, not counting the overlap between segments that is
+    /// expected after a failed fsync.
     pub repeated: u64,
     /// Whether a segment file disappeared before it could be read.
     pub vanished: bool,
 }
 
-/// Calls `each` for every record line and every missing range in `segments`, which must be in order
-/// and belong to one agent run (epoch). Each line is passed with the sequence numbers that it
-/// covers, excluding any that were already reported.
+/// Calls `each` for every record line in `segments`, and for every gap in the sequence numbers. The
+/// segments must be in order and belong to one agent run (epoch).
+///
+/// Each line is passed with the range of sequence numbers that it covers, minus any that an earlier
+/// call already covered.
 pub fn walk(
     dir: &Path,
     segments: &[SegmentName],
@@ -48,8 +51,8 @@ pub fn walk(
             each(Item::Hole(SeqSpan { first: walked.next, seq: segment.first - 1 }));
             walked.next = segment.first;
         }
-        // Overlap between segments is expected after a failed fsync, so it is not counted as
-        // duplication.
+        // After a failed fsync, a segment may repeat the last records of the previous one. This is
+        // expected, so don't count those records as duplicates.
         let overlap = walked.next.saturating_sub(segment.first);
         let path = dir.join(&segment.name);
         let mut scanner = match Scanner::open(&path, walked.next) {

@@ -10,8 +10,8 @@
 
 use std::io::{self, Write};
 
-/// The escape sequences sent before and after a full redraw. They hide the cursor while drawing,
-/// and then leave it two columns after the frame, where typed input appears.
+/// The escape sequences sent before and after a full redraw. `HIDE` hides the cursor. `SHOW` moves
+/// it two columns past the end of the frame, where typed input appears, and shows it again.
 const HIDE: &str = "\x1b[?25l";
 const SHOW: &str = "\x1b[2C\x1b[?25h";
 /// The escape sequences sent before and after a partial redraw. They preserve the cursor position,
@@ -21,7 +21,8 @@ const RESTORE: &str = "\x1b8\x1b[?25h";
 /// Moves the cursor to the bottom line and clears it.
 const LEAVE: &str = "\x1b[999;1H\x1b[K";
 
-/// A terminal on which frames are drawn. An error means that the output has been closed.
+/// A terminal on which frames are drawn. An error from any of its methods means that the output has
+/// been closed.
 #[derive(Debug)]
 pub struct Screen<W: Write> {
     out: W,

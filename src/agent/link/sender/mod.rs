@@ -45,15 +45,15 @@ pub struct Sender {
     reported_trouble: bool,
     /// The state of the agent's LAN and internet connection when the last keepalive was sent.
     reported_path: PathSummary,
-    /// Whether the last keepalive listed any targets that are probed at cached addresses because
-    /// DNS lookups fail.
+    /// Whether the last keepalive reported any targets with stale addresses. A target's cached
+    /// addresses become stale when its DNS lookups keep failing.
     reported_stale: bool,
     states: StateQueue,
     /// The read position in the spool, kept between batches.
     follower: Option<Follower>,
     /// The epoch of the last records that were sent.
     sent_epoch: Option<Epoch>,
-    /// The epochs that keepalives have announced to the manager.
+    /// The epochs that have been reported to the manager in a keepalive.
     announced: HashSet<Epoch>,
     /// Whether there is a backlog of unsent records.
     catching_up: bool,
@@ -125,8 +125,8 @@ impl Sender {
         }
     }
 
-    /// If the agent has just begun to suspect a network outage, returns a checksum request for
-    /// testing the connection. Any reply from the manager proves that the network works.
+    /// Returns a checksum request that serves to test the connection, if the agent has just begun
+    /// to suspect a network outage. Any reply from the manager proves that the network works.
     fn network_probe(&self, path: PathSummary) -> Option<Cursor> {
         if path.queries == self.reported_path.queries {
             return None;
@@ -136,8 +136,9 @@ impl Sender {
         Some((epoch, sent).into())
     }
 
-    /// Returns a checksum request to send if the send window has been full for too long. A manager
-    /// answers this request even while its disk is failing and it can't acknowledge records.
+    /// Returns a checksum request to use as a window probe, if the send window has been full for
+    /// too long. The reply proves that all earlier records have arrived. A manager replies even
+    /// when a failing disk prevents it from acknowledging records.
     fn window_probe(&self, now: Mono) -> Option<Cursor> {
         if !lock(&self.session.shared).flow.start_probe(now) {
             return None;
@@ -150,7 +151,8 @@ impl Sender {
     /// Returns when to call [`Sender::fill`] again if no notification arrives first.
     pub fn wake_at(&self) -> Mono {
         if self.reported_trouble {
-            // Poll while the disk is failing, because there are then no writes to wake this thread.
+            // Poll while the disk is failing. Completed writes normally wake this thread, but a
+            // failing disk produces none.
             return self.next_keepalive.min(self.last_polled.after(FLUSH_DEFAULT));
         }
         if !self.has_resumed {
@@ -194,8 +196,8 @@ impl Sender {
         }
 
         let has_pending_states = self.states.has_pending();
-        // Interleave records with the target states. Flow control relies on acknowledgements, and
-        // only records are acknowledged.
+        // Keep sending some records even while target states are pending. Only records are
+        // acknowledged, so sending states alone would stall flow control.
         if !has_pending_states || unmarked > window / 2 {
             let records = self.push_records(window, out);
             if records.is_some() {
@@ -228,8 +230,8 @@ impl Sender {
     fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
-        // Hold back the agent's current run until the manager has reported its position in every
-        // earlier run, because managers store runs in the order in which they arrive.
+        // Managers store runs in the order in which they arrive. So don't send the current run
+        // until the manager has reported which records it has from each earlier run.
         let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {

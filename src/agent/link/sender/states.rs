@@ -12,7 +12,7 @@ use crate::model::{Mono, Name};
 use crate::net::link::protocol::TargetNow;
 use crate::sys::clock;
 
-/// Minimum time between sending changed target states while there is a backlog of records.
+/// Minimum interval between checks for changed target states while there is a backlog of records.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// Minimum pause between sending full sets of states during a backlog. On a slow link the pause is
 /// longer, so that states use at most a fifth of the bandwidth.
@@ -36,8 +36,8 @@ pub(super) struct StateQueue {
 }
 
 impl StateQueue {
-    /// Returns when to look for changed target states again during a backlog, or `None` if no
-    /// states have been queued yet.
+    /// Returns when to next check for changed target states while a backlog of records is being
+    /// sent. Returns `None` if no states have been queued yet.
     pub fn next_refresh(&self) -> Option<Mono> {
         self.queued_through.map(|_| self.refreshed_at.after(REFRESH_INTERVAL))
     }
@@ -50,10 +50,11 @@ impl StateQueue {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Queues changed target states, and starts a new pass over all targets if one is due.
+    /// Queues the target states that have changed, and starts a new pass over all targets if one is
+    /// due. Returns whether the refresh took place.
     ///
-    /// Returns `false` and does nothing if no refresh is due or there is no backlog of records. The
-    /// first call always refreshes.
+    /// The first call always refreshes. Later calls do nothing unless a refresh is due and there is
+    /// a backlog of records (`is_behind`).
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
@@ -71,10 +72,11 @@ impl StateQueue {
         true
     }
 
-    /// Dequeues up to `urgent_max` urgent target states, followed by non-urgent ones up to a total
-    /// of `total_max`.
+    /// Dequeues up to `total_max` target states: first up to `urgent_max` urgent ones, then
+    /// non-urgent ones.
     ///
-    /// Returns the sequence number as of which the states are valid, and the states.
+    /// Returns the sequence number of the last record that the states reflect, together with the
+    /// states.
     pub fn take(
         &mut self,
         recorder: &Recorder,
@@ -86,8 +88,8 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // Queue all other changed targets too, because the manager assumes that the states it
-        // receives reflect every record up to `seq`.
+        // Queue every other target that has changed up to `seq`, so that its state is sent too. The
+        // manager assumes that the states it receives reflect every record up to `seq`.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
@@ -100,8 +102,9 @@ impl StateQueue {
         (seq, targets)
     }
 
-    /// Queues the targets that have changed up to sequence number `seq`. Those paired with `true`
-    /// in `changed` are urgent; the rest join the current pass over all targets.
+    /// Queues the targets in `changed`, which covers the state changes up to sequence number `seq`.
+    /// Each target's flag says whether its change is urgent. Non-urgent targets join the current
+    /// pass over all targets.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

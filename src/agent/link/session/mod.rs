@@ -31,15 +31,15 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// The number of forks (new epoch IDs for existing records) above which none is created merely to
-/// resend records to a manager. The rest are reserved for snapshot restores, which would otherwise
-/// end the session.
+/// Once a manager has this many forks (new epoch IDs for existing records), the agent stops
+/// creating forks just to fill gaps in that manager's history. The rest of `FORKS_MAX` is reserved
+/// for snapshot restores, where failing to fork would end the session.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
 /// State shared by a session's reader and writer threads.
 #[derive(Default)]
 pub(crate) struct SessionState {
-    /// Replies, which are sent before anything else.
+    /// Queued replies to the manager. They take priority over all other outgoing messages.
     pub outbox: VecDeque<Message>,
     /// Whether the manager has reported which records it has.
     pub resumed: bool,
@@ -48,7 +48,8 @@ pub(crate) struct SessionState {
     pub sent: HashMap<Epoch, u64>,
     /// Ongoing searches for the point at which the manager's records diverge from ours.
     searches: HashMap<Epoch, ForkSearch>,
-    /// The records whose checksums are to be requested from the manager, one per keepalive.
+    /// The records whose checksums the agent still has to request from the manager. Each keepalive
+    /// carries at most one request.
     pub compare_requests: VecDeque<Cursor>,
     pub flow: SendWindow,
     /// The part of the manager's configuration that has been received so far.
@@ -141,8 +142,8 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
             Message::Overrule => {
-                // Ignore the request from a read-only manager, which must not influence probe
-                // results.
+                // Overruling the agent affects its probe results, so a read-only manager is not
+                // allowed to do it.
                 if self.rights >= Rights::Own {
                     self.agent.prober.overrule_guess();
                 }
@@ -156,10 +157,10 @@ impl Session {
         }
     }
 
-    /// Handles the manager's report of which records it has.
+    /// Handles the manager's report of which records it has, given as one cursor per epoch.
     ///
-    /// Once the position in an epoch has been determined, later cursors for that epoch are ignored,
-    /// as are cursors for unknown epochs.
+    /// A cursor is ignored if its epoch is unknown, or if the agent has already determined where to
+    /// resume sending that epoch.
     fn handle_resume(&self, cursors: Vec<Cursor>) -> Result<(), String> {
         for cursor in cursors {
             if !lock(&self.shared).sent.contains_key(&cursor.epoch) {
@@ -187,8 +188,9 @@ impl Session {
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager reports records that this process never wrote. Start a new epoch after
-            // our last record, and then compare the earlier records with the manager's.
+            // The manager has records that this process never wrote, as happens after a snapshot
+            // restore. Start a new epoch after our last record, and then compare the earlier
+            // records with the manager's.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).compare_requests.push_back((epoch, cursor.seq).into());
             return Ok(());
@@ -200,15 +202,16 @@ impl Session {
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
-        // Abandon the search for diverging records if the manager's cursor is 0, which means that
-        // its disk has failed. The manager then stores nothing, and compares again in its next
-        // session.
+        // Continue any ongoing search for the point where our records and the manager's diverge,
+        // unless the manager's cursor has dropped to 0. That means its disk has failed, so it will
+        // store nothing in this session, and the comparison is repeated in the next one.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
             _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
         };
-        // Skip the checksum comparison for older managers, which send no checksums.
+        // Compare a checksum only if the search is unfinished and the manager has named a record to
+        // compare. Older managers never name one.
         let record_to_compare = if search.next().is_some() { cursor.record } else { None };
         if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
@@ -221,10 +224,11 @@ impl Session {
             }
         }
 
-        // A snapshot restore never changes a run's first record. If even that record differs, the
-        // manager has a gap or summary for records that the agent deleted and later recovered, for
-        // example after a power cut. This can affect many runs at once, so resend such records only
-        // while there are forks to spare.
+        // Restoring a VM snapshot never changes a run's first record, so a mismatch there has
+        // another cause: the agent deleted records and later recovered them, for example after a
+        // power cut, and the manager holds a gap or summary in their place. Resending them (a
+        // "refill") takes one fork per run. Many runs can be affected at once, so refill only while
+        // this manager has fewer than `REFILL_FORKS_MAX` forks.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
         let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
@@ -238,7 +242,8 @@ impl Session {
         Ok(())
     }
 
-    /// Moves the records of `parent` that follow `after` to a new epoch, for this manager.
+    /// Starts a new epoch for the records of `parent` whose sequence numbers are greater than
+    /// `after`. Only this session's manager sees the new epoch.
     fn fork(&self, parent: Epoch, after: u64, is_current: bool) -> Result<(), String> {
         // A VM that is restored twice from one snapshot generates the same random numbers again, so
         // mix the manager's time into the new epoch ID.
@@ -349,8 +354,8 @@ impl Agent {
         }
     }
 
-    /// Returns all runs, split wherever a snapshot restore started a new epoch for the session's
-    /// manager. The current run is last.
+    /// Returns all runs, oldest first, as the manager in session `serial` knows them. A run is
+    /// split into parts wherever restoring a snapshot started a new epoch for that manager.
     fn parts(&self, serial: u64) -> Vec<RunPart> {
         let runs = self.recorder.spool.runs();
         lock(&self.managers).parts(serial, runs)

@@ -31,8 +31,9 @@ pub fn gcm_open(key: &[u8], nonce: &[u8; 12], aad: &[u8], text: &mut [u8], tag: 
 struct Keystream<'n> {
     aes: Aes,
     nonce: &'n [u8; 12],
-    /// The first batch of encrypted blocks. GCM never uses counter 0, so block 0 holds the GHASH
-    /// key (an encrypted zero block) instead. Block 1 masks the tag.
+    /// The first batch of encrypted counter blocks. Block 1 masks the tag, and the keystream starts
+    /// at block 2. GCM never uses counter 0, so block 0 holds the GHASH key (an encrypted zero
+    /// block) instead.
     first: [Block; BLOCKS],
 }
 

@@ -3,7 +3,8 @@
 //! HMAC hashes secrets, so no branch or index depends on the message, only on its length.
 
 /// The initial hash values: the first 32 bits of the fractional parts of the square roots of the
-/// first 16 primes. SHA-384 uses the last eight, and the other hashes the first eight.
+/// first 16 primes. SHA-256 and SHA-512 use the first eight values, and SHA-384 uses the last
+/// eight.
 const INITIAL: [u32; 16] = [
     0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
     0xcbbb9d5d, 0x629a292a, 0x9159015a, 0x152fecd8, 0x67332667, 0x8eb44a87, 0xdb0c2e0d, 0x47b5481d,

@@ -53,8 +53,8 @@ fn pkcs1(digest: &[u8], len: usize) -> Vec<u8> {
 
 /// Verifies an EMSA-PSS encoding whose salt is as long as the digest (section 9.1.2).
 fn is_pss(hash: Hash, digest: &[u8], encoded: &[u8], modulus_bits: usize) -> bool {
-    // Split off the leading byte if it is unused, which can happen because the encoding is one bit
-    // shorter than the modulus.
+    // The encoded message is one bit shorter than the modulus, so it may need one byte less. In
+    // that case, split off the unused leading byte.
     let (above, encoded) = encoded.split_at(usize::from(modulus_bits % 8 == 1));
     let (masked, rest) = encoded.split_at(encoded.len() - digest.len() - 1);
     let (seed, end) = rest.split_at(digest.len());

@@ -12,7 +12,8 @@ use crate::base::json::text_fields;
 use crate::base::keyword::words;
 use crate::base::text::QUOTES;
 
-/// Maximum length of the name of a network interface.
+/// Maximum length of an IPv6 zone ID, which names a network interface: the `eth0` in
+/// `fe80::1%eth0`.
 const ZONE_LEN_MAX: usize = 32;
 
 text_fields!(HostPort);

@@ -154,8 +154,9 @@ impl Running {
         }
     }
 
-    /// Saves the state if it has changed, and otherwise sends the message that is due. If there is
-    /// nothing to do, returns the time of the next check.
+    /// Runs one iteration of the dispatch loop: saves the receiver's state if it has changed, or
+    /// else sends a message if one is due. If there is nothing to do, returns the time until which
+    /// the caller can wait.
     fn turn(
         &self,
         manager: &Shared,

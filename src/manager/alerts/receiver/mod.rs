@@ -32,7 +32,8 @@ use crate::model::config::{Catalogue, Selection};
 use crate::model::{Name, Wall};
 use crate::net::delivery::Attempt;
 
-/// How long an undelivered message is retried before it is replaced.
+/// How long to keep retrying a message. After that, it is abandoned and a new one is built from the
+/// current state.
 const MESSAGE_LIFETIME: Duration = Duration::from_secs(300);
 /// The minimum and maximum delay before a retry. Between these limits, the delay equals the time
 /// since the first failure.
@@ -45,7 +46,7 @@ const BURST_WAIT: Duration = Duration::from_secs(80);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Maximum number of targets for which the last reported condition is remembered.
 const LATEST_MAX: usize = 200;
-/// Maximum number of e-mail threads that one message continues.
+/// Maximum number of earlier e-mails that one message is marked as a reply to.
 const THREADS_MAX: usize = 20;
 /// The value that `try_at` holds while a delivery attempt is in progress.
 const ATTEMPT_RUNNING: Wall = Wall(u64::MAX);
@@ -79,13 +80,13 @@ pub struct ReceiverState {
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// When the target names in this state were last brought up to date, as the time of a fleet
-    /// edit. Renames after that edit still have to be applied.
+    /// The time of the last fleet edit that the target names in this state reflect. Later renames
+    /// still have to be applied.
     pub named_at: Option<Wall>,
     /// The last condition that was delivered for each recently reported target, oldest first.
     pub latest: Option<Vec<(Name, Notified)>>,
-    /// The open incidents that have been reported to the receiver. Each is about targets that an
-    /// agent can't check.
+    /// The open incidents that have been reported to the receiver. An incident means that one agent
+    /// can't check a set of targets.
     pub(crate) incidents: Option<Vec<Incident>>,
     /// The value that `incidents` will take once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
@@ -123,7 +124,7 @@ pub struct Receiver {
     waiting_since: Option<Wall>,
     /// When the current `group_wait` period ends.
     due_at: Wall,
-    /// When the last message with at least [`BURST_MIN`] events was created.
+    /// When the last large message (one with at least [`BURST_MIN`] events) was created.
     burst_at: Wall,
     /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`].
     try_at: Wall,
@@ -152,9 +153,9 @@ impl Receiver {
         receiver
     }
 
-    /// Applies a changed rule. If the destination may have changed, clears any backoff or permanent
-    /// rejection. A webhook URL that is read from a file can change at any time, so it always
-    /// counts as changed.
+    /// Applies a changed rule. If the destination may have changed, any backoff or permanent
+    /// rejection is cleared. This is always the case for a webhook whose URL is read from a file,
+    /// because the file can change at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
         let may_be_other = self.rule.way != rule.way
             || self.rule.headers != rule.headers
@@ -178,8 +179,9 @@ impl Receiver {
         }
     }
 
-    /// Compares the current state with what the receiver was last sent. Once `group_wait` has
-    /// passed, creates the next message from the differences and any unreported past outages.
+    /// Compares the current state with the state that was last reported to the receiver. Once
+    /// `group_wait` has passed, creates a message that reports the differences, along with any
+    /// outages that ended before they could be reported.
     pub fn observe(
         &mut self,
         facts: &impl AlertSource,
@@ -232,7 +234,8 @@ impl Receiver {
                 listed_max: None,
             });
         } else if self.state.ended_notified != last_ended {
-            // Mark all finished outages as handled, because none of them needs a message.
+            // None of the outages that have ended needs a notification, so mark them all as
+            // handled.
             self.state.ended_notified = last_ended;
             self.save_at = Some(now);
         }
@@ -303,8 +306,8 @@ impl Receiver {
             self.save_at = Some(now);
         }
         if review.agents.values().any(AgentReview::has_opened) {
-            // Treat `group_wait` as already over, because a new incident has waited that long
-            // before being opened.
+            // End the `group_wait` period now. An incident is only opened once its problem has
+            // lasted for `group_wait`, so there is no need to wait again.
             let waited_since = now.before(self.rule.group_wait);
             self.waiting_since = Some(self.waiting_since.unwrap_or(now).min(waited_since));
         }
@@ -336,8 +339,8 @@ impl Receiver {
         self.state.in_flight = Some(message);
     }
 
-    /// Discards recoveries that no longer need to be resent, and entries that refer to the manager
-    /// by a former name.
+    /// Removes the entries for ended problems whose recovery message no longer needs to be
+    /// repeated. If the manager was renamed, also removes the entries under its old name.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -361,8 +364,8 @@ impl Receiver {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // Skip the extra delay after a burst of events for services such as PagerDuty, which group
-        // events themselves.
+        // A burst of events normally delays the message further, so that they are sent together.
+        // Services such as PagerDuty group events themselves, so they don't need this delay.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         let burst_ends = if groups_bursts { self.burst_at.after(BURST_WAIT) } else { Wall(0) };
         self.due_at = since.after(self.rule.group_wait).max(burst_ends);
@@ -412,10 +415,12 @@ impl Receiver {
         ended
     }
 
-    /// Returns the events for a message: the changes in order of severity, then the past outages.
+    /// Returns the events for a message: the changes in order of severity, then the finished
+    /// outages.
     ///
-    /// Changes that the receiver is not subscribed to are marked as reported. For the subjects in
-    /// `texts`, the given text replaces the default description.
+    /// Changes that the receiver is not subscribed to are left out, but are recorded as if they had
+    /// been sent. If a subject has an entry in `texts`, that text replaces the event's default
+    /// description.
     fn pick_events(
         &mut self,
         facts: &impl AlertSource,
@@ -462,23 +467,25 @@ impl Receiver {
         events
     }
 
-    /// Returns whether a finished `outage` needs its own entry in a message, because `events`
-    /// doesn't cover it. `ended` holds all finished outages that are still unreported.
+    /// Returns whether the receiver would miss the finished `outage` unless it gets its own entry
+    /// in the message. `events` holds the message's other events, and `ended` holds all finished
+    /// outages that are still unreported.
     fn has_missed(&self, outage: &AlertEvent, ended: &[AlertEvent], events: &[AlertEvent]) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
-            // List the outage separately, unless `event` already reports its end.
+            // `event` is about the same subject, but may report a different problem or a later
+            // outage. If so, list this outage separately.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(known) = self.state.notified.get(&outage.subject) else { return true };
-        // Don't list the subject's outages if the start of the latest one was reported, because a
-        // normal recovery event will report its end.
+        // If the receiver was told that the subject's latest outage began, it will get a normal
+        // recovery event. In that case, list none of the subject's outages separately.
         let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
         let is_known = known.condition == Condition::Down && !known.unsure;
         !is_known || known.at < last.began()
     }
 
-    /// Returns the end of the running `group_wait` period, or `None` if there is none or a message
-    /// is in flight.
+    /// Returns when the current `group_wait` period ends. Returns `None` if no such period is in
+    /// progress, or if a message is in flight.
     pub fn waits_until(&self) -> Option<Wall> {
         if self.waiting_since.is_some() && self.state.in_flight.is_none() {
             Some(self.due_at)
@@ -516,16 +523,17 @@ impl Receiver {
         self.save_at.get_or_insert(Wall(0));
     }
 
-    /// Returns the state if it must be saved now, and clears the pending save. The caller must write
-    /// it before delivering a message.
+    /// If a save is due, returns the state to save and marks the save as done. The caller must
+    /// write the state to disk before delivering a message.
     pub fn take_unsaved_state(&mut self, now: Wall) -> Option<ReceiverState> {
         self.save_at.take_if(|at| *at <= now).map(|_| self.state.clone())
     }
 
     /// Schedules another save after a failed one.
     ///
-    /// Messages are still sent, because a duplicate is better than a lost alert. A watchdog message
-    /// is dropped, though, because a manager that cannot write is not healthy.
+    /// Alerts are still sent, although a restart may then repeat them, because a duplicate is
+    /// better than a lost alert. A watchdog ("manager is alive") message is dropped, because a
+    /// manager that cannot save its state is not healthy.
     pub fn handle_save_failure(&mut self, now: Wall) {
         self.save_at.get_or_insert(now.after(SAVE_RETRY_DELAY));
         self.state
@@ -567,8 +575,8 @@ impl Receiver {
 
     fn record_latest(&mut self, now: Wall) {
         let latest = self.state.latest.get_or_insert_default();
-        // Iterate in reverse so that a target's current state, which is listed first, overwrites
-        // its past outages.
+        // Iterate in reverse, so that a target's current state is stored last and wins. The message
+        // lists it before the target's past outages.
         for event in self.state.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
@@ -605,8 +613,9 @@ impl Receiver {
         self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
-    /// Abandons the message that is being sent. It may or may not have arrived, so for each
-    /// subject, the receiver is assumed to know the worse of the old and the new condition.
+    /// Abandons the message that is being sent. It may or may not have arrived, so each subject is
+    /// recorded as notified with whichever is worse: its previous condition or the one in the
+    /// message.
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
@@ -620,12 +629,12 @@ impl Receiver {
         self.save_at = Some(now);
     }
 
-    /// Returns the condition that `message` reports for each subject. For a subject that was last
-    /// reported as down, a finished outage in the message counts as a recovery.
+    /// Returns the condition that `message` reports for each subject. An event for an outage that
+    /// has already ended counts as a recovery if its subject was last reported as down.
     fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut reported = BTreeMap::new();
-        // Ignore finished outages for services such as PagerDuty, where only a recovery event
-        // closes an incident.
+        // Don't count a finished outage as a recovery for services such as PagerDuty, because they
+        // close an incident only on an explicit recovery event.
         let past = message.events.iter().filter(|event| {
             event.is_past()
                 && !self.rule.has_incidents()
@@ -642,7 +651,8 @@ impl Receiver {
         reported.into_iter().collect()
     }
 
-    /// Returns the ID of the e-mail thread that `subject` will belong to once `message` is sent.
+    /// Returns the ID of the e-mail thread to use for alerts about `subject` after `message` has
+    /// been sent. If `subject` has no thread yet, `message` starts one.
     fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
         // Use threads only for e-mail, and not for the manager's periodic watchdog messages, which
         // would form one endless thread.
@@ -661,7 +671,7 @@ impl Receiver {
         self.state.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
 
-    /// Records `reported` as the last condition of `subject` that the receiver knows about.
+    /// Records that the receiver has been notified of the condition `reported` for `subject`.
     fn set_notified(&mut self, subject: &Subject, reported: Notified) {
         self.save_at = Some(reported.at);
         let known = self.state.notified.remove(subject).filter(Notified::is_over);
@@ -703,14 +713,15 @@ impl Receiver {
         now: Wall,
     ) -> Vec<Change> {
         let mut subjects: BTreeSet<Subject> = facts.failing().into_iter().collect();
-        // Don't notify a failing receiver about other failing receivers.
+        // If this receiver is itself failing, don't notify it about the failures of other
+        // receivers.
         let fails = self.state.failing.is_some();
         subjects.retain(|subject| {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
         });
         subjects.extend(self.state.notified.keys().cloned());
-        // Skip reports that an agent can't check some targets. These differ between receivers, so
-        // `coverage_changes` handles them separately.
+        // Skip the subjects that mean "this agent can't check some targets". Their state differs
+        // from one receiver to another, so `coverage_changes` handles them separately.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
         for subject in subjects {
@@ -720,8 +731,8 @@ impl Receiver {
         changes
     }
 
-    /// Returns the change to report for `subject`, if any. `ended` is its most recent past outage,
-    /// which lasted from `was.since` to `is.since`.
+    /// Returns the change to report for `subject`, if any. `ended` is the event that ended the
+    /// subject's most recent outage. That outage lasted from `ended.was.since` to `ended.is.since`.
     fn difference(
         &self,
         facts: &impl AlertSource,
@@ -731,12 +742,13 @@ impl Receiver {
     ) -> Option<Change> {
         let is = self.wanted_fact(facts, &subject)?;
         let known = self.surely_known(&subject, is, now);
-        // If the subject was last reported as down, check whether an outage has ended since then.
+        // Use the `ended` outage only if the subject was last reported as down and has recovered
+        // since that report.
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // The subject is healthy now, so report the end of `outage`. Any later failure was too
-            // short to count as an outage.
+            // The subject is healthy now, so report the end of `outage`. If it failed again in the
+            // meantime, that failure was too short to count as an outage.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
             // Report a new outage, because the subject has recovered and failed again since it was
             // last reported as down.
@@ -748,9 +760,10 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns the condition of `subject` that the receiver was last sent. If that equals the
-    /// current condition (`is`) but the message may have been lost, returns `Fine`, so that the
-    /// problem is reported again.
+    /// Returns the last notification about `subject` that was sent to the receiver.
+    ///
+    /// If that notification reported the current condition (`is`) but may have been lost, it is
+    /// treated as never sent. The result is then `Fine`, so that the problem is reported again.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
@@ -768,11 +781,12 @@ impl Receiver {
         is.differs_from(known.fact()) || reminds
     }
 
-    /// Returns the subject's condition as it applies to this receiver, or `None` if it is
-    /// undecided.
+    /// Returns the condition to report to this receiver for `subject`, or `None` if there is
+    /// nothing to report yet.
     ///
-    /// A slow target counts as up unless the receiver subscribes to `slow`. If a flapping target is
-    /// responding but still counts as down, neither an outage nor a recovery is reported.
+    /// A slow target counts as up unless the receiver subscribes to `slow`. A flapping target can
+    /// still count as down while it is responding. It is then reported as flapping, unless the
+    /// receiver was already told that it is down, in which case this returns `None`.
     fn wanted_fact(&self, facts: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
         let is = facts.fact(subject)?;
         let condition = match is.condition {

@@ -23,8 +23,8 @@ impl Receiver {
         self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
     }
 
-    /// Returns the receiver's own condition and its last delivery error. The condition is `None`
-    /// while a failure may still be temporary.
+    /// Returns the health of the receiver itself, and its last delivery error (empty if there is
+    /// none). The health is `None` if delivery is failing but the failure may be temporary.
     pub fn fact(&self) -> (Option<TimedCondition>, String) {
         let Some((since, error)) = self.failure() else {
             let since = self.state.delivered_at.unwrap_or_default().max(self.repaired_at);
@@ -34,7 +34,7 @@ impl Receiver {
         (is_permanent.then(|| Condition::Trouble.since(*since)), error.clone())
     }
 
-    /// Disables the receiver if its settings have a `problem` in this process's environment, and
+    /// Disables the receiver if there is a `problem`, such as a missing environment variable, and
     /// enables it otherwise. Returns a line to log if the problem is new.
     pub(crate) fn set_problem(&mut self, problem: Option<String>, now: Wall) -> Option<String> {
         let Some(problem) = problem else {
@@ -80,7 +80,8 @@ impl Receiver {
                 }
                 error.to_string()
             }
-            // A retry would also be rejected, so treat the message as handled.
+            // Resending the same message would fail again, so give up on it and mark it as
+            // delivered.
             Retry::Shorter | Retry::SkipMessage => {
                 self.mark_delivered();
                 self.is_failure_past = true;
@@ -123,8 +124,8 @@ impl Receiver {
         log_lines
     }
 
-    /// Records the result of sending a test message, or of resending a message to the recipients
-    /// that it didn't reach. Returns the lines to log.
+    /// Records the result of an extra delivery attempt: either a test message, or a resend to the
+    /// recipients that a message didn't reach. Returns the lines to log.
     pub(crate) fn record_extra_attempt(
         &mut self,
         attempt: &Attempt,
@@ -157,8 +158,9 @@ impl Receiver {
         vec![log_line]
     }
 
-    /// Marks the receiver as working again, after a successful test message or a successful resend
-    /// to refused recipients. Any message that was waiting for the hourly retry is sent now.
+    /// Marks the receiver as working again after an extra delivery succeeds: either a test message,
+    /// or a resend to recipients that an earlier attempt didn't reach. If a message was waiting for
+    /// the hourly retry, it becomes due immediately.
     fn resume(&mut self, now: Wall) -> Option<String> {
         if self.state.in_flight.is_none() {
             return self.clear_failure(now);
@@ -186,8 +188,9 @@ impl Receiver {
         self.state.recipients.as_ref()?.due(now)
     }
 
-    /// Returns when the next resend to refused recipients is due, or `None` if there is none, the
-    /// receiver is disabled, or another message is in flight.
+    /// Returns when a message is next due to be resent to recipients that the mail server refused.
+    /// Returns `None` if there is nothing to resend, the receiver is disabled, or another message
+    /// is in flight.
     pub(crate) fn deferred_at(&self) -> Option<Wall> {
         if self.disabled.is_some() || self.state.in_flight.is_some() {
             return None;

@@ -16,7 +16,7 @@ use crate::net::http::{DeliveryError, HOURLY, Retry};
 /// Maximum number of messages queued for redelivery to some of their recipients. The oldest is
 /// dropped first.
 const DEFERRED_MAX: usize = 20;
-/// How long a message is retried for a recipient.
+/// How long to keep retrying a message for a recipient that the mail server refused.
 const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The refused recipients of one receiver, and the messages that have not reached them yet.

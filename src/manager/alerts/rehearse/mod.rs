@@ -56,7 +56,7 @@ pub struct Rehearsal {
     pub window: Span,
     /// When the first replayed record arrived, or `None` if there were no records.
     pub first_arrival: Option<Wall>,
-    /// The receivers of both sets of rules, sorted by name.
+    /// A comparison for each receiver that appears in either set of rules, sorted by name.
     pub receivers: Vec<ReceiverComparison>,
 }
 
@@ -180,7 +180,8 @@ struct ReplayManager<'f> {
 }
 
 impl<'f> ReplayManager<'f> {
-    /// Creates a manager that starts at `from`, with no results and with all agents connected.
+    /// Creates a simulated manager whose clock starts at `from`. Initially, it has no results and
+    /// all agents are connected.
     fn new(
         fleet: &'f Fleet,
         silences: &'f Silences,
@@ -240,7 +241,8 @@ impl<'f> ReplayManager<'f> {
         self.next_round_at = self.next_round_at.min(earliest);
     }
 
-    /// Applies the connection changes and runs the rounds up to `end`, in chronological order.
+    /// Advances the rehearsal to `end`. Agents' connects and disconnects are applied, and
+    /// evaluation rounds are run, in chronological order.
     fn advance_to(&mut self, end: Wall) {
         loop {
             match self.link_changes {
@@ -283,8 +285,8 @@ impl<'f> ReplayManager<'f> {
         let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
-        // Don't skip ahead while a receiver is in its `group_wait` period, or while receivers have
-        // yet to see this round's results (which a shortened `pause` indicates).
+        // Don't skip ahead while a receiver is in its `group_wait` period, or has yet to see this
+        // round's results. In the latter case, `pause` is shorter than the maximum.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

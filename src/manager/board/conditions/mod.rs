@@ -250,11 +250,12 @@ impl Board {
         }
     }
 
-    /// Returns an agent's last announced condition, or `None` if it is muted or can't be confirmed.
+    /// Returns an agent's last announced condition, or `None` if the agent is muted or the
+    /// condition can't be confirmed.
     ///
-    /// If targets are configured to test the agent's uplink, the uplink's state is unknown until
-    /// the agent reports on one of them. An uplink outage is also hidden while all of those targets
-    /// are muted.
+    /// If the agent has targets that test its uplink, it must report on one of them before it is
+    /// confirmed to be fine or to have an uplink outage. Confirming an uplink outage also requires
+    /// at least one of those targets to be unmuted.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {

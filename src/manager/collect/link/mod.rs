@@ -41,15 +41,17 @@ use crate::sys::threads::{self, STACK_BYTES, SerialQueue, lock};
 
 /// Time between fsyncs while many records are arriving.
 const SYNC_INTERVAL: Duration = Duration::from_millis(500);
-/// Minimum time between fsyncs while an agent delivers a backlog of records. Each fsync triggers an
-/// acknowledgement, and frequent ones let the agent measure the bandwidth quickly.
+/// Minimum time between fsyncs while an agent delivers a backlog of records. It is short because
+/// each fsync triggers an acknowledgement, and frequent acknowledgements let the agent measure the
+/// bandwidth quickly.
 const BACKLOG_SYNC_INTERVAL: Duration = Duration::from_millis(100);
 /// Minimum time between changes of an agent's ID, each of which creates a new history.
 const ID_CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(300);
 /// How long to wait for a removed agent to confirm that it has stopped probing, before
 /// disconnecting it.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum number of agent runs for which the link remembers the last record that was evaluated.
+/// Maximum number of entries in `board_cursors`, which holds the sequence number of the last
+/// evaluated record for each run of the agent.
 const BOARD_CURSORS_MAX: usize = 10_000;
 const NEVER: Mono = Mono(u64::MAX);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(IDLE_TIMEOUT_S);
@@ -62,16 +64,17 @@ struct Inner {
     shown: board::LinkState,
     /// The configuration that the agent should have. The link is idle until this is set.
     wanted: Option<AgentConfig>,
-    /// The agent capabilities to which the configuration in `wanted` has been adapted.
+    /// The capabilities that the agent was assumed to have when `wanted` was built.
     capabilities: Capabilities,
     /// The capabilities that the agent listed in its latest `hello` message. Older agents list
     /// none.
     listed_capabilities: Option<Capabilities>,
     /// The revision counter of the configuration that was last sent to the agent.
     offered_counter: u64,
-    /// The revision that is active on the agent.
+    /// The revision of the configuration that the agent is currently using.
     applied: Option<Revision>,
-    /// Whether the key is read-only, in which case the agent is sent no configuration.
+    /// Whether the link's key only allows the manager to receive results. If so, no configuration
+    /// is sent to the agent.
     reads_only: bool,
     /// Whether the agent was removed from the fleet. The link then ends once the agent has stopped
     /// probing, or after a short timeout.
@@ -93,8 +96,9 @@ struct Inner {
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// Whether a disconnection has begun or been classified as a site outage since the last save.
-    /// Such changes are saved promptly, because reports read them from disk.
+    /// Whether there is an unsaved change to the agent's absences: either a new disconnection, or
+    /// one that was newly classified as a site outage. Such changes are saved promptly, because
+    /// reports read them from disk.
     has_unsaved_absence: bool,
     /// The number of sessions so far, which also serves as the ID of the current session.
     sessions: u64,
@@ -193,8 +197,9 @@ impl Link {
     /// Tells the agent to stop assuming that its internet connection is down.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
-        // Recheck that the agent still reports a network fault, because an older agent, which would
-        // reject the `Overrule` message, may have connected in the meantime.
+        // Recheck that the connected agent reports a network fault. Since the caller checked, it
+        // may have been replaced by an older release, which reports no such faults and would reject
+        // the `Overrule` message.
         let is_guessing = inner.shown.connected && inner.shown.path.is_some();
         if is_guessing && !inner.outbox.contains(&Message::Overrule) {
             inner.outbox.push_back(Message::Overrule);
@@ -277,12 +282,13 @@ impl Link {
                 // Don't log this disconnect, because it is already reported as an event.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // Log a repeated connection failure only if the agent was reachable. Such a failure
-                // usually means that the key is wrong.
+                // After the first failure, log further ones only if the agent was reachable.
+                // Failing to connect to a reachable agent usually means that the key is wrong.
                 self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
-            // Use the shortest reconnect delay for an agent that dials in, because such an agent
-            // applies its own backoff. The delay only guards against one that fails to.
+            // If the agent initiates the connection, use the shortest reconnect delay, because the
+            // agent applies its own backoff. This delay is only a safeguard against an agent that
+            // doesn't.
             let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
             let until = clock::mono().after(backoff_delay(failures, clock::random()));
@@ -494,7 +500,8 @@ fn next_keepalive() -> Mono {
     clock::mono().after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S))
 }
 
-/// Returns whether `key` only allows the manager to receive results.
+/// Returns whether `key` is read-only, so that the manager can receive results but not configure
+/// the agent.
 fn only_reads(key: Option<&Key>) -> bool {
     key.is_some_and(|key| key.rights < Rights::Own)
 }

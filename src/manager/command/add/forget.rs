@@ -74,8 +74,9 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     Ok(text)
 }
 
-/// Removes the entries that `selectors` match. A selector in `has_data` refers to recorded data, so
-/// it doesn't have to match anything in `fleet`.
+/// Removes the entries that `selectors` match from `fleet`. `has_data` lists the selectors that
+/// match recorded data. These need not match anything in `fleet`, as their targets may already have
+/// been removed.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -95,8 +96,8 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // Don't send the name of a target that is selected only through its group, so that it
-            // keeps the data from its time in other groups.
+            // If a target is selected only through its group, don't send its name. That way, the
+            // data recorded while it was in other groups is kept.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());

@@ -101,8 +101,8 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
     };
     let outcome = fleet_file::change(&path, KeyRule::Waived, |fleet| {
         let mut outcome = add_rows(fleet, &rows);
-        // Skip a list's invalid lines if they are a minority. Otherwise the input is probably not a
-        // list of targets at all, so fail with only the first error.
+        // If most lines of a list are valid, skip the invalid ones. Otherwise the input is probably
+        // not a list of targets at all, so fail and show only the first error.
         if is_list && outcome.added.len() + outcome.existing > outcome.invalid {
             return Ok(outcome);
         }
@@ -168,13 +168,13 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let text = words.join(if is_single_target { " " } else { "\n" });
     let mut rows = parse_service_list(&text);
     for row in &mut rows {
-        // Detect duplicates by name for typed targets, but by address for lines pasted from a
-        // table.
+        // A typed target's name was chosen by the user, so use it to detect duplicates. Lines
+        // pasted from a table are compared by address instead.
         row.is_named = !is_table_row(&row.text);
 
         let lacks_port = matches!(row.endpoint, Err(SkipReason::Unsupported(NO_PORT)));
-        // Don't treat an IP address as a target's name, because `10.0.0.7 10.0.0.8` means two
-        // hosts.
+        // Don't turn the row into a ping target if its name would be an IP address. The input
+        // `10.0.0.7 10.0.0.8` means two hosts, not a name and a host.
         let is_named_by_ip = row.names.first().is_some_and(|name| name.parse::<IpAddr>().is_ok());
         if lacks_port && !is_named_by_ip && !is_table_row(&text) {
             if let Ok(address) = TargetAddress::ping(&row.text) {
@@ -192,7 +192,8 @@ fn is_table_row(text: &str) -> bool {
     before_dns.contains(['|', ';', ',', '\t'])
 }
 
-/// Rewrites each `NAME=HOST` as `NAME=ping://HOST`, unless the next word may be its port.
+/// Rewrites each `NAME=HOST` as `NAME=ping://HOST`, unless the next word could be the host's port,
+/// as in `web=example.com 443`.
 fn with_explicit_pings(words: &[String]) -> Vec<String> {
     let mut rewritten = words.to_vec();
     for (index, word) in words.iter().enumerate() {
@@ -268,12 +269,13 @@ pub struct AddOutcome {
     skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     invalid: usize,
-    /// The groups that have their own agents, to suggest as values for `--group`. Empty unless a
-    /// target was added outside these groups.
+    /// The sites (groups that have their own agents), to suggest as values for `--group`. Empty
+    /// unless a target was added that belongs to no site.
     sites: Vec<Name>,
     /// The group of the new targets, if it has no agent of its own.
     group_without_agent: Option<Name>,
-    /// For each new target whose name could not be kept, the old and the new name.
+    /// A note for each new target whose name had letters that are not allowed in names. The note
+    /// shows the name as typed and the name that was used instead.
     renamed: Vec<String>,
     /// The names of the new heartbeat targets.
     heartbeats: Vec<Name>,
@@ -285,7 +287,8 @@ pub struct AddOutcome {
     pinged: Vec<String>,
     /// Whether an input row was skipped only because it has no port.
     lacks_port: bool,
-    /// The first new target that was written as `dns://HOST:PORT`, and so only checks a TCP port.
+    /// The first new target that was written as `dns://HOST:PORT`, without a name to look up. Such
+    /// a target sends no DNS query, and only checks that the TCP port is open.
     dns_port: Option<FleetTarget>,
 }
 
@@ -412,8 +415,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Give hints about groups only if every agent may probe some new target. Heartbeats and
-    // manager-only targets don't count.
+    // Suggest using groups only if some new target is not restricted to a site, and so would be
+    // probed by every agent. Heartbeats and manager-only targets don't count.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -458,10 +461,10 @@ fn look_up<'a>(
     index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position])
 }
 
-/// Builds the target for an input row, or returns `None` if the fleet already has it.
+/// Builds the target for one entry of the input, or returns `None` if the fleet already has it.
 ///
-/// Duplicates are detected by name for heartbeats and for targets from the command line. Other rows
-/// are compared by address and, for a URL, by the request that it implies.
+/// To detect duplicates, heartbeats and targets from the command line are looked up by name, and
+/// other entries by address. For a URL, the HTTP request is compared too.
 fn new_target(
     row: &Service,
     fleet: &Fleet,
@@ -574,8 +577,8 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
             }
         };
         match matches[..] {
-            // Problems beyond the limit are counted but not shown, so skip the expensive search for
-            // a similar name.
+            // Problems after the first `PROBLEMS_MAX` are counted but not shown, so push an empty
+            // message. The real one needs an expensive search for a similar name to suggest.
             [] if problems.len() >= PROBLEMS_MAX => problems.push(String::new()),
             [] if pattern.as_ref().is_some_and(|pattern| fleet.matches_any(pattern)) => {}
             [] => problems.push(fleet.no_match_message(selector)),
@@ -602,7 +605,8 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
     Ok(removed)
 }
 
-/// Adds the targets in `list` to an empty fleet, and returns the resulting fleet file.
+/// Test helper that imports the targets in `list` into an empty fleet, and returns the resulting
+/// fleet file.
 #[cfg(test)]
 pub fn tried(list: &str) -> Result<String> {
     let mut fleet = Fleet::default();

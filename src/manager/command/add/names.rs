@@ -57,7 +57,8 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
     vec![name, with_service, with_port]
 }
 
-/// Derives a name from `address`. The name can't be mistaken for a command-line option.
+/// Derives a target name from `address`. A name that would start with `-` gets the prefix `ip6`, so
+/// that it can't be mistaken for a command-line option.
 fn name_after(address: &TargetAddress) -> String {
     let name = default_name_for(address);
     if name.starts_with('-') { format!("ip6{name}") } else { name }

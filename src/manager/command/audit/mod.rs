@@ -55,8 +55,8 @@ pub struct Audit {
     /// last.
     pub agents: Vec<AgentAudit>,
     pub damage: Vec<DamagedLines>,
-    /// The paths of missing or damaged `Runs` files. Such a file records where each of an agent's
-    /// process lifetimes ended, and is needed to detect lost history files.
+    /// The paths of missing or damaged `Runs` files. Such a file lists an agent's runs and the last
+    /// record of each. Without that list, lost history files can't be detected.
     pub unlisted: Vec<PathBuf>,
 }
 
@@ -87,8 +87,8 @@ pub struct EpochAudit {
 
 /// Audits every history in the data directory.
 pub fn run(data: &Path) -> Result<Audit> {
-    // Load the agents' states before scanning their histories, so that records that arrive in
-    // between aren't reported as still to be fetched.
+    // Load the agents' states before scanning their histories. In the opposite order, a record that
+    // arrives between the two steps would be reported as not yet fetched.
     let mut states = Vec::new();
     for name in agent_state::names(data)? {
         let state = AgentState::load(data, &name)?;
@@ -112,9 +112,9 @@ pub fn run(data: &Path) -> Result<Audit> {
     Ok(audit)
 }
 
-/// Audits one agent, and adds the result to `audit`. Compares the agent's history files with the
-/// saved list of its epochs (process lifetimes), and with the record ranges that it has
-/// `announced`.
+/// Audits one agent, and adds the result to `audit`. The agent's history files are compared with
+/// the saved list of its runs, and with `announced`, the ranges of records that the agent last
+/// reported holding.
 fn audit_agent(
     data: &Path,
     name: Name,
@@ -122,9 +122,9 @@ fn audit_agent(
     announced: &[EpochRange],
     audit: &mut Audit,
 ) -> Result<()> {
-    // Read the list of epochs (agent process lifetimes) twice, so that records that a running
-    // manager appends or deletes during the scan aren't reported as lost. The copy from before the
-    // scan shows where each epoch ends, and the later copy shows which records were deleted.
+    // Read the list of runs both before and after the scan, so that records that a running manager
+    // appends or deletes meanwhile aren't reported as lost. The first copy shows where each run
+    // ends, and the second shows which records were deleted.
     let list_path = run_log::path(data, id);
     let (runs_before, has_list) = Runs::read(&list_path)?;
     let mut scans = scan_history(&agent_state::history_dir(data, id))?;
@@ -186,7 +186,8 @@ struct EpochScan {
 }
 
 impl EpochScan {
-    /// Returns the scan of an epoch that has no records after sequence number `before`.
+    /// Returns a scan that has found no records yet. The first record is expected to have sequence
+    /// number `before + 1`.
     fn empty(epoch: Epoch, order: u64, before: u64) -> EpochScan {
         let walked = Walked { next: before + 1, ..Walked::default() };
         EpochScan { epoch, order, before, walked, ..EpochScan::default() }
@@ -205,7 +206,8 @@ impl EpochScan {
     }
 
     /// Compares the records on disk with the saved metadata for this epoch (`run`), and with the
-    /// last sequence number that the agent has `announced`.
+    /// last sequence number that the agent has reported (`announced`). `has_list` says whether a
+    /// saved list of epochs exists.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
         // Without a saved list of epochs, assume that the retention policy deleted all records
         // before the oldest file.

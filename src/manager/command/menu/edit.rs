@@ -264,7 +264,8 @@ impl Menu<'_> {
         Some(agent.name.clone())
     }
 
-    /// Executes a command. Returns `None` if the command edited `fleet`, and its outcome otherwise.
+    /// Executes a command. Returns `None` if the command edited `fleet`. Otherwise, returns the
+    /// outcome, such as text to display.
     fn execute(
         &self,
         editor: &mut Editor,

@@ -15,11 +15,11 @@ use crate::sys::files::{self, FileOperation, Owner};
 
 const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
                      alert ops smtps://alerts@example.org@mail.example.org ops@example.org";
-/// Maximum number of file names that are tried for a password.
+/// Maximum number of candidates to try when looking for an unused name for a password file.
 const FILE_NAMES_MAX: usize = 100;
 
-/// Creates a file that only its owner can read, and writes the input to it. The output is `None` if
-/// the file already exists.
+/// An operation that writes a password to a new file that only its owner can read. It returns
+/// `None` if the file already exists.
 pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
     FileOperation("@write-password", |path, password| {
         if files::exists(path) {
@@ -118,8 +118,8 @@ impl Menu<'_> {
 
     /// Writes a password to a new file, and returns the path to put into the fleet file.
     fn save_password(&self, receiver: &Name, password: &str) -> Result<String> {
-        // A service can't read a file that is private to root, so store the password in the
-        // service's data directory.
+        // When running as root on behalf of a service, store the password in the service's data
+        // directory. Elsewhere, the file would be private to root and the service couldn't read it.
         let dir = match Owner::controlling(&self.data) {
             Some(_) => fleet_file::absolute_path(&self.data),
             None => PathBuf::new(),

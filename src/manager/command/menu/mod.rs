@@ -191,8 +191,8 @@ impl Menu<'_> {
         Ok(())
     }
 
-    /// Adds the targets or the agent in `text` to the fleet file, and returns hints for the user. A
-    /// newly created file is also given this machine's time zone.
+    /// Adds the targets or the agent in `text` to the fleet file, and returns hints for the user.
+    /// If this creates the file, also sets the fleet's time zone to that of this machine.
     fn add_to_new_file(&self, path: &Path, text: &str) -> Result<Vec<String>> {
         fleet_file::change(path, self.key_rule, |fleet| {
             let hints = add_line(fleet, text)?;
@@ -223,10 +223,10 @@ impl Menu<'_> {
     }
 }
 
-/// Parses the user's answer when asked for a fleet file. The answer is either a path, or a target
-/// to add to the `default` file.
+/// Parses the user's answer to the prompt for a fleet file. The answer is either a path, or a
+/// target to add to the file at `default`.
 ///
-/// Returns the path and the target, which is empty if the user typed a path.
+/// Returns the file's path and the target. The target is empty if the user typed a path.
 fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
     let is_target = !files::exists(text.as_ref()) && add_line(&mut Fleet::default(), text).is_ok();
     let path = if is_target { default.to_path_buf() } else { PathBuf::from(text) };

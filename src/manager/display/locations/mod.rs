@@ -188,8 +188,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, "away"));
     }
-    // If the agent has lost its internet connection, show "no network" only for targets without a
-    // current result. Its results for LAN targets are still valid.
+    // If the agent has lost its internet connection, show "no network", unless it has a current
+    // result for the target. It can still probe targets on its LAN, for example.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
     if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));

@@ -22,8 +22,8 @@ pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.
 const FRAME_LINES: usize = 6;
-/// Maximum number of lines for the agent problems and events at the bottom of the screen. Up to
-/// this limit, they get an eighth of the screen's height.
+/// Maximum height, in lines, of the area at the bottom of the screen that lists agent problems and
+/// events. The area takes an eighth of the screen's height, up to this limit.
 const BOTTOM_MAX: usize = 10;
 /// Maximum number of targets from later pages whose names are listed below the table.
 const OTHERS_MAX: usize = 40;
@@ -44,9 +44,10 @@ enum Colour {
 /// A line as a sequence of unescaped, styled pieces. Only abnormal states are coloured.
 type StyledLine = Vec<(String, Style)>;
 
-/// Renders the frame for a live view request. The parameters are the page, columns, rows and colour
-/// flag. Returns `None` if they are malformed. Times are shown in `zone`, which defaults to the
-/// fleet's time zone.
+/// Renders one frame of the live view, or returns `None` if `parameters` is malformed.
+///
+/// `parameters` holds the page number, the number of columns, the number of rows and a colour flag.
+/// Times are shown in `zone`, which defaults to the fleet's time zone.
 pub fn render_frame(
     board: &Board,
     now: Wall,
@@ -66,8 +67,8 @@ fn page_rows(size: Size) -> usize {
 
 /// Renders a frame that overwrites the previous one in place.
 ///
-/// The frame starts at the home position, and clears the rest of each line and of the screen.
-/// `page` wraps around.
+/// The frame first moves the cursor to the top left corner. It erases whatever remains after each
+/// line and below the last one. `page` is taken modulo the number of pages.
 fn draw(
     board: &Board,
     now: Wall,
@@ -107,7 +108,8 @@ fn draw(
         let is_full = draw_line(line, size.columns, colour, &mut out) == 0;
         out += if is_full { "\n" } else { "\x1b[K\n" };
     }
-    // Leave the last column free, because the screen is cleared from the cursor onwards.
+    // Leave the last column empty. Otherwise the cursor would stay on the footer's last character,
+    // and clearing the rest of the screen would erase it.
     draw_line(&footer(page, pages), size.columns.saturating_sub(1), colour, &mut out);
     out + "\x1b[K\x1b[J"
 }
@@ -170,7 +172,8 @@ fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLin
     vec![vec![(first.to_string(), DIM)], vec![(rest.trim_start().to_string(), DIM)]]
 }
 
-/// Returns a target's name, followed by its state if it has a problem.
+/// Returns the label for a target that doesn't fit on the current page: its name, followed by its
+/// state if it has a problem.
 fn overflow_label(target: &TargetStatus<'_>) -> String {
     if !target.needs_attention() {
         target.name.to_string()

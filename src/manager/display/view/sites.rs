@@ -89,7 +89,8 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
     following_table(["SITE", "TARGETS", "AGENTS"], rows)
 }
 
-/// Returns the agent's groups, or its own name if it is in none.
+/// Returns the names of the agent's sites. Each of its groups is a site, and an agent without a
+/// group is a site of its own.
 fn sites_of_agent(fleet: &Fleet, agent: &Name) -> Vec<Name> {
     let groups = fleet.groups_of(agent);
     if groups.is_empty() { vec![agent.clone()] } else { groups }

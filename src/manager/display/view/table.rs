@@ -16,7 +16,8 @@ const LOCATION_WIDTH: usize = 9;
 const NOTES_RESERVED: usize = 12;
 /// A target's notes are shown only if more than this many terminal columns are free.
 const NOTE_MIN: usize = 3;
-/// Minimum terminal width for the address, latency and agent columns.
+/// The address, latency and agent columns are shown only if the terminal is at least this many
+/// characters wide.
 const WIDE: usize = 100;
 /// Minimum terminal width for the statistics columns.
 const STATISTICS_MIN: usize = 140;
@@ -103,8 +104,8 @@ fn add_location_columns(
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-    // Omit the notes if necessary to fit two location columns: one for the location that differs
-    // most, and one for all others.
+    // Showing two location columns takes priority over leaving room for the notes. With two
+    // columns, one shows the location that differs most, and the other combines the rest.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
 
     let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);

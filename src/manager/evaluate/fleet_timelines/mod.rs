@@ -25,7 +25,8 @@ use crate::model::{DownWhen, Rules, Versioned, Wall};
 /// The per-agent and overall timelines of the targets in a [`FleetLayout`].
 #[derive(Debug, Default)]
 pub struct FleetTimelines {
-    /// The timeline of each agent-target pair, as the agent measured it.
+    /// The timeline of each agent-target pair, before failures are masked during uplink or
+    /// dependency outages.
     pub measured: Vec<Timeline>,
     /// For each agent-target pair, the timeline with failures masked during uplink or dependency
     /// outages, or `None` if nothing is masked. Boxed because it is rarely set.
@@ -81,8 +82,8 @@ impl FleetTimelines {
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Stores two lists of periods in `context`: those in which `agent` had targets that test its
-    /// uplink, and those in which all of these targets were down.
+    /// Stores two lists of periods in `context`: when `agent` had anchors (targets that test its
+    /// uplink), and when all of its anchors were down.
     pub(crate) fn add_anchors(
         &self,
         plan: &FleetLayout,
@@ -171,9 +172,9 @@ impl FleetTimelines {
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
     }
 
-    /// Recomputes which of `agent`'s failed probes of a target are masked by outages of the agent's
-    /// uplink or of the target's dependencies (`parents`). Returns the time at which this must be
-    /// repeated even if no new results arrive.
+    /// Recomputes which failures in `row` are suppressed by an outage of the agent's uplink or of
+    /// one of the target's dependencies (`parents`). Returns when to recompute this even if no new
+    /// results arrive.
     fn suppress(
         &mut self,
         row: RowNo,
@@ -240,9 +241,9 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
     Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
-/// Combines the timelines of the targets that test an uplink (`anchors`). The uplink is down only
-/// while all of them are down. A target without results may still be reachable, so it does not
-/// count as down.
+/// Derives an uplink's timeline from the timelines of its anchors, the targets that are used to
+/// test it. The uplink is down only while all anchors are down. An anchor without results doesn't
+/// count as down, because it may still be reachable.
 fn uplink_timeline(anchors: &[&Timeline]) -> Timeline {
     let down_when = DownWhen::AtLeast(anchors.len() as u32);
     combine_rows(&Versioned::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)

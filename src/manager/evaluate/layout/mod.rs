@@ -61,10 +61,10 @@ pub struct FleetLayout {
     pub agents: Vec<AgentNo>,
     pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
-    /// For each agent, the agent-target pairs that currently test its uplink.
+    /// For each agent, the rows of its current anchors (the targets used to test its uplink).
     pub anchors: Vec<Vec<RowNo>>,
-    /// For each agent, every period in which it had targets that test its uplink, along with the
-    /// corresponding agent-target pairs.
+    /// The history of `anchors`. For each agent, lists the periods in which it had anchors, and the
+    /// agent-target pairs that tested its uplink during each period.
     pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
     /// The targets in topological order: each comes after those that it depends on.
     pub order: Vec<TargetNo>,
@@ -118,8 +118,9 @@ impl FleetLayout {
         plan
     }
 
-    /// Records that an agent probes `target`, which must be either the most recently added target
-    /// or a new one. The target's group and host are taken as of time `at`.
+    /// Adds a row (one agent's view of a target) for `target`. A target's rows must be added
+    /// consecutively. If the target is new, it is added with the group and host that it had at time
+    /// `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.label) {

@@ -35,8 +35,8 @@ const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 /// The information that an agent's record carries about one target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowRecord {
-    /// A probe result, with the latency (`None` for a failure) and the evidence about
-    /// packet loss.
+    /// A probe result. `answered_us` is the latency, or `None` if the probe failed. `packets` is
+    /// what the probe reveals about packet loss.
     Result { answered_us: Option<u64>, packets: Option<Packets> },
     /// The agent could not determine whether the target is up.
     Unknown,
@@ -107,8 +107,9 @@ impl RowTimeline {
         self.open_schedule(streak.since);
         let is_success = streak.answered_us.is_some();
         if self.last.is_some_and(|last| at < last) {
-            // The clock was set back. Ignore a result that predates the whole timeline, so that one
-            // wildly wrong timestamp can't erase it.
+            // The clock was set back, so rewind the timeline. If the result predates the whole
+            // timeline, ignore it instead, so that one wildly wrong timestamp can't erase
+            // everything.
             if at < self.window.from {
                 return;
             }
@@ -138,8 +139,9 @@ impl RowTimeline {
         self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
     }
 
-    /// Discards the state changes after `at`. The state at that time is kept only if it is
-    /// consistent with `is_success`, the outcome of the next probe.
+    /// Discards the state changes after `at`. `is_success` is the outcome of the next probe. If it
+    /// agrees with the state at `at`, that state remains confirmed. Otherwise, the state must be
+    /// determined afresh.
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);

@@ -30,11 +30,12 @@ pub(crate) use records::SiteRecords;
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
-/// The minimum duration for a disconnection or a pause to count as an outage without further
-/// evidence. Shorter outages are merged into an adjacent longer one.
+/// How long a disconnection or a pause in probing must last to count as an outage without further
+/// evidence. In addition, an outage shorter than this is merged with any outage that directly
+/// precedes or follows it.
 pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
-/// The minimum time for which an agent must be stopped to count as an outage. Anything shorter is
-/// an ordinary restart.
+/// The time limit for an ordinary restart of an agent. If the agent is stopped for this long or
+/// longer, that counts as an outage.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
 
 words! {
@@ -138,8 +139,8 @@ pub(crate) struct SiteContext {
 }
 
 impl SiteContext {
-    /// Discards an ongoing disconnection if it coincides with the manager's own loss of network,
-    /// which began at `since`.
+    /// Discards the agent's ongoing disconnection if it is explained by the manager's own network
+    /// outage, which began at `since`.
     pub fn excuse_disconnection(&mut self, since: Wall) {
         self.absences.retain(|absence| {
             absence.span.until != ONGOING || absence.span.from.after(SIGNIFICANT) < since
@@ -147,8 +148,8 @@ impl SiteContext {
     }
 }
 
-/// The availability of a site over time. The site's state is unknown outside the periods in
-/// `running` and `outages`.
+/// The availability of a site over time. At any time that neither `running` nor `outages` covers,
+/// the site's state is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SiteTimeline {
     /// The periods in which the agent is known to have run, sorted and disjoint.
@@ -163,8 +164,8 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // While the agent has targets that test its uplink, keep only the outages that it measured
-        // directly. Those targets are better evidence than the outages that it merely inferred.
+        // Discard outages that the agent merely inferred, if it had targets that test its uplink at
+        // the time. Those targets are better evidence than an inference.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
@@ -229,8 +230,8 @@ impl SiteTimeline {
     }
 }
 
-/// Makes outages disjoint and sorts them by time. Where they overlap, the lowest [`SiteCause`]
-/// takes precedence.
+/// Makes outages disjoint and sorts them by time. Where they overlap, the one whose [`SiteCause`]
+/// variant is declared first takes precedence.
 fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
     outages.sort_by_key(|outage| (outage.cause, outage.from));
     merge_same_cause(&mut outages);

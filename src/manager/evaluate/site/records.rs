@@ -49,8 +49,8 @@ struct Run {
     has_results: bool,
     /// The host's boot ID, which is empty on systems without one, and the time of the boot.
     boot: Option<(String, Wall)>,
-    /// The probe schedule that the agent resumed on startup, or `None` if it probed nothing before
-    /// the restart.
+    /// A summary of the probe schedule that the agent resumed at the start of this run, or `None`
+    /// if it had no targets to resume.
     resumed: Option<Schedule>,
     /// The number of records that were lost after the last known record.
     lost_count: u64,
@@ -76,8 +76,8 @@ struct ExcusedPeriod {
 }
 
 impl SiteRecords {
-    /// Adds a run of the agent process that ended at `last`, before the start of the period being
-    /// read.
+    /// Adds an agent run that ended before the period being read. `last` is the time at which it
+    /// ended.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
@@ -187,8 +187,8 @@ fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
 
 impl Run {
     fn apply_clock(&mut self, boot: &str, up_ms: u64, at: Wall) {
-        // Overwrite the time of the last record even if `at` is earlier, because the clock may have
-        // been wrong until now.
+        // Set `last` even if that moves it backwards, because the agent's clock may have been wrong
+        // until now.
         self.last = at;
         if self.boot.is_none() {
             if self.has_start {
@@ -237,8 +237,8 @@ impl Run {
         if !next.has_start {
             return None;
         }
-        // If the manager was connected to the agent until the agent stopped, use the last contact
-        // as the stop time.
+        // If the agent stayed connected to the manager until it stopped, use their last contact as
+        // the stop time.
         let absences = &context.absences;
         let index = absences.partition_point(|absence| absence.span.from < next.first);
         if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
@@ -249,8 +249,8 @@ impl Run {
             }
         }
 
-        // Without a usable last contact, assume that the agent had stopped by the time its next
-        // probe was due.
+        // The manager's last contact with the agent doesn't show when it stopped. Assume that it
+        // stopped when the first probe that it missed was due.
         let Schedule { interval, targets } = next.resumed?;
         let spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
@@ -305,8 +305,8 @@ impl Run {
     }
 }
 
-/// Returns when the agent was running, and the outages that its records show. The outages may
-/// overlap, and are not sorted.
+/// Returns the periods in which the agent was running, and the outages found in its records. The
+/// outages are unsorted and may overlap.
 pub(super) fn run_timeline(
     histories: &[&SiteRecords],
     context: &SiteContext,
@@ -332,8 +332,8 @@ pub(super) fn run_timeline(
             }
         } else {
             if !run.has_results {
-                // Use the connection as evidence that the agent is running, because an agent
-                // without targets writes no records.
+                // An agent without targets records no results, so treat it as still running if it
+                // is connected.
                 end = end.max(context.connected_at.unwrap_or(end));
             }
             if now.since(run.last) < FAULT_LIFETIME {
@@ -353,8 +353,9 @@ pub(super) fn run_timeline(
     SiteTimeline { running: Spans::new(running).into(), outages }
 }
 
-/// Returns an outage that fills the gap in a network `fault` that spans an agent restart. Returns
-/// `None` if the agent did not detect the same fault soon after restarting.
+/// Returns an outage that covers the time from the end of `fault` until the restarted agent
+/// detected the same network fault again. Returns `None` if the agent did not detect it again soon
+/// after restarting.
 fn bridge_restart(fault: &SiteOutage, outages: &[SiteOutage]) -> Option<SiteOutage> {
     let resumed = outages.iter().find(|next| {
         next.cause == fault.cause

@@ -29,8 +29,8 @@ use crate::model::{Rules, Versioned, Wall};
 /// counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
-    /// The estimated time of the last successful probe of the uplink or dependency. Outages that
-    /// start after this time are attributed to its failure.
+    /// The estimated time of the last successful probe of the uplink or dependency. If a target
+    /// goes down after this time, the uplink or dependency is assumed to be the cause.
     pub last_answer: Wall,
     pub span: Span,
 }
@@ -97,8 +97,8 @@ pub fn suppressed(
             continue;
         }
 
-        // Failures between or after outages of the uplink or a dependency must last this long to
-        // count as a separate outage.
+        // If the target is still down after an outage of its uplink or a dependency ends, it must
+        // stay down for `min_outage` before this counts as an outage of its own.
         let Rules { interval, down_after, .. } = rules.at(period.from);
         let min_outage = interval.saturating_mul(*down_after);
 
@@ -107,8 +107,9 @@ pub fn suppressed(
         let mut cause_end: Option<Wall> = None;
         let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
-            // Suppress the target's outage from its start if it began after the last successful
-            // probe of the uplink or dependency, which had probably already failed by then.
+            // If the target went down after the last successful probe of the uplink or dependency,
+            // suppress its outage from the start. The uplink or dependency had probably failed
+            // already, but had not been probed again yet.
             let started_with_cause = cause_end.is_none() && *last_answer < period.from;
             let from = if started_with_cause { period.from } else { span.from.max(period.from) };
             if from >= period.until || from > now {

@@ -1,11 +1,13 @@
-//! Determines whether the target or the agent's network is to blame for unanswered probes from
-//! older agents, whose records don't say. Current agents determine that themselves, in
-//! `probe::path`. The rule here must not change, so that old records keep their classification.
+//! Determines whether the target or the agent's network is to blame for an unanswered probe. This
+//! is only needed for older agents, whose records don't include the cause. Current agents determine
+//! it themselves, in `probe::path`. The rule here must not change, so that old records keep their
+//! classification.
 //!
-//! An unanswered result is buffered until a later probe gets a response, and then counts as a
-//! failure of its target. If no host is left that could respond, and at least three stopped
-//! responding together, the network has failed. A target that failed just before the network
-//! recovered is classified by its next result.
+//! An unanswered probe is buffered until its cause is known:
+//! - If a later probe gets a response, the network works, so the target is to blame.
+//! - If at least three hosts stopped responding together, and no other host might still respond,
+//!   the network is to blame.
+//! - If the probe failed just before the network recovered, the target's next result decides.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -14,7 +16,8 @@ use std::time::Duration;
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
-/// Minimum number of unresponsive hosts that indicates a network failure.
+/// Minimum number of hosts that must stop responding together before the agent's network is
+/// considered down.
 pub const HOSTS_MIN: usize = 3;
 /// The maximum time to wait for a response from another host, which would show that the agent's
 /// network works.
@@ -35,20 +38,22 @@ pub struct Silence<K> {
 #[derive(Debug)]
 struct Waiting<K, T> {
     silence: Silence<K>,
-    /// Whether the network may have failed briefly, in which case the target's next result
-    /// determines the cause.
+    /// Whether this failure may have been caused by a brief network outage. If so, it remains
+    /// unclassified until the target's next result arrives.
     is_doubted: bool,
-    /// Whether the target's previous failure may have been caused by a brief network outage, so
-    /// that this result determines the cause of both.
+    /// Whether this is the target's next result after a failure marked `is_doubted`. If so, it
+    /// determines the cause of both failures.
     is_next: bool,
 
-    /// Whether the network worked, or `None` if that is not known yet.
+    /// Whether the agent's network was working during the probe, or `None` if that is not known
+    /// yet.
     worked: Option<bool>,
     result: T,
 }
 
 impl<K, T> Waiting<K, T> {
-    /// Returns whether this failure is unclassified and awaits a response from another host.
+    /// Returns whether the cause of this failure is still unknown and depends on whether another
+    /// host responds.
     fn is_open(&self) -> bool {
         self.worked.is_none() && !self.is_doubted
     }
@@ -59,9 +64,9 @@ impl<K, T> Waiting<K, T> {
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
     /// The start time of the latest probe that got a response from this address scope or a more
-    /// distant one. For example, the internet is more distant than the LAN.
+    /// distant one. For example, a response from the internet also shows that the LAN works.
     heard: Option<Mono>,
-    /// When the network failed, if it is down.
+    /// When connectivity to this address scope was lost, or `None` if it is not known to be down.
     fails: Option<Mono>,
     /// Failures of probes that started before this time may have been caused by a network outage.
     doubted_until: Mono,
@@ -70,22 +75,25 @@ struct Route {
 /// What is known about the state of the agent's network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NetworkState {
-    /// When the network failed, if it is down.
+    /// When this address scope became unreachable, or `None` if it is not considered down.
     pub fails: Option<Mono>,
-    /// Whether any unclassified failure awaits a response from another host.
+    /// Whether the cause of any failure is still undecided, pending a response from another host
+    /// that would show that the network works.
     pub is_open: bool,
     /// Whether any host has ever responded.
     pub has_worked: bool,
 }
 
-/// Infers the state of an agent's network from its results. `K` names a target, and `T` is a result.
+/// Infers the state of an agent's network from the agent's probe results. `K` identifies a target,
+/// and `T` is a probe result.
 #[derive(Debug)]
 pub struct Network<K, T> {
-    /// The state of the network for each address scope, from this host to the internet.
+    /// The state of the route to each address scope, nearest first: this host, private networks and
+    /// the internet.
     ways: [Route; 3],
     /// The unanswered probes that are buffered until their cause is known, oldest first.
     waiting: Vec<Waiting<K, T>>,
-    /// The targets whose failures are known not to be caused by the network.
+    /// The targets that failed to respond while the network was known to be working.
     known_silent: HashSet<K>,
     /// A counter that is incremented when results are added to or released from the buffer.
     pub changes: u64,
@@ -99,8 +107,8 @@ impl<K, T> Default for Network<K, T> {
 }
 
 impl<K: Clone + Eq + Hash, T> Network<K, T> {
-    /// Records that a host in the address scope `distance` answered a probe that started at
-    /// `began`.
+    /// Records that a host answered a probe. `distance` is the host's address scope, and `began` is
+    /// when the probe started.
     pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
         for way in &mut self.ways[..=distance as usize] {
@@ -122,16 +130,16 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // A network outage may just have ended, so treat the failures up to now as uncertain in
-            // every address scope, including the more distant ones.
+            // A network outage may have just ended, so it could explain any failure up to now. This
+            // applies to every address scope, even those more distant than the host that answered.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
         }
     }
 
-    /// Records that a target has responded, and attributes its unclassified failures to the
-    /// network.
+    /// Records that a target has responded. Any of its earlier failures that are still unclassified
+    /// are blamed on the agent's network.
     pub fn answers(&mut self, target: &K) {
         self.known_silent.remove(target);
         for waiting in self.waiting.iter_mut().filter(|w| w.silence.target == *target) {
@@ -155,7 +163,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Decides whether the network caused the buffered failures, once no more hosts can respond.
+    /// Decides whether the agent's network caused the buffered failures. The decision is deferred,
+    /// up to a limit, while a response could still show that the network works.
+    ///
     /// `may_answer(scope)` returns whether a host in that address scope, or in a more distant one,
     /// might still respond.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
@@ -166,8 +176,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first) {
-                // The network works for this address scope, so move on to the next more distant
-                // one.
+                // The network works for this address scope, so check the next one, which is farther
+                // away.
                 continue;
             }
             let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -178,8 +188,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
                 all.for_each(|waiting| waiting.worked = Some(works));
             }
-            // Stop here, because more distant address scopes can't be classified before this one
-            // is.
+            // Stop here, because failures in more distant address scopes can't be classified until
+            // the network is known to work for this one. For example, the internet is only
+            // reachable if the LAN works.
             return;
         }
     }
@@ -231,7 +242,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.iter().any(|waiting| waiting.silence.target == *target)
     }
 
-    /// Returns whether any unclassified failure awaits a response from another host.
+    /// Returns whether any failure can't be classified yet because it is waiting for another host
+    /// to respond, which would show that the agent's network works.
     pub fn is_open(&self) -> bool {
         self.waiting.iter().any(Waiting::is_open)
     }

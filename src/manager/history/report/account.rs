@@ -17,7 +17,8 @@ use crate::model::maintenance::{Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
 
-/// How long after the end of a period the results of its last probes may still be stored.
+/// The time allowed for a probe's result to be recorded. Once an agent has delivered records from
+/// this long after the end of a period, its results for that period are considered complete.
 const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
@@ -44,9 +45,10 @@ pub(super) struct PartialOutage {
 pub(super) struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
-    /// When the window was added to the fleet file, if it was added retroactively.
+    /// When the maintenance window was added to the fleet file, or `None` unless that was after
+    /// this occurrence began.
     pub entered_afterwards: Option<Wall>,
-    /// The window's comment, which is not escaped.
+    /// The maintenance window's comment, as plain text. It must be escaped before it is displayed.
     pub comment: Option<String>,
     /// The report's targets that the window covers.
     pub targets: Vec<Name>,
@@ -107,7 +109,7 @@ impl<'w> Accountant<'w> {
         stats
     }
 
-    /// Returns the maintenance that applied to a target, with one entry for each occurrence.
+    /// Returns one entry for each occurrence of a maintenance window that applied to a target.
     pub fn maintenance(&self, target: &TargetReport) -> Vec<MaintenanceEntry> {
         let down = periods_in(&self.changes(&target.label, None), &[State::Down]);
         let mut entries = Vec::new();
@@ -128,8 +130,9 @@ impl<'w> Accountant<'w> {
         entries
     }
 
-    /// Returns the comment of the maintenance window that covers a target during `span`. Comments
-    /// of past configurations aren't stored, so the window must still be in the fleet file.
+    /// Returns the comment attached to the maintenance window that covers `target` during `span`.
+    /// Returns `None` if the window is no longer in the fleet file, because the catalogue doesn't
+    /// store comments.
     fn comment(&self, target: &TargetReport, span: Span, exclude: bool) -> Option<String> {
         let fleet = &self.past.fleet;
         let window = fleet.maintenance.iter().find(|window| {
@@ -163,16 +166,17 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // Blame the site's network for inconclusive results during a site outage, because the
-            // agent itself attributed the failed probes to its network.
+            // If a site outage has no known cause but the agent was running, blame inconclusive
+            // results on the site's network. The agent itself attributed those failed probes to its
+            // network.
             explanation(
                 UnobservedCause::Line,
                 unknown.clone().without(&stopped),
                 Some(State::Unknown),
             ),
         ]);
-        // Widen each site outage by a margin, because the gap in a target's results lasts from one
-        // probe to the next, and is therefore longer than the outage.
+        // Widen each site outage by a margin. The gap that an outage leaves in a target's results
+        // extends to the probes before and after it, so it is longer than the outage itself.
         let margin = self.margin(target);
         for (cause, periods) in &known {
             explanations.push(explanation(*cause, widened(periods, margin), None));
@@ -185,8 +189,8 @@ impl<'w> Accountant<'w> {
         explanations
     }
 
-    /// Returns the time after which the target's results go stale. This is the tolerance for
-    /// comparing its timeline with other timelines.
+    /// Returns how long the target's results take to go stale. This duration is used as the
+    /// tolerance when comparing the target's timeline with other timelines.
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -194,8 +198,8 @@ impl<'w> Accountant<'w> {
         stale_after(interval.unwrap_or_default())
     }
 
-    /// Returns the outages at the sites that were probing the target, if their cause is among
-    /// `causes`.
+    /// Returns the periods in which a site that was assigned to probe the target had an outage with
+    /// one of the given `causes`.
     fn site_outages(&self, target: &Name, causes: &[SiteCause]) -> Spans {
         let mut periods = Vec::new();
         for agent in self.past.agents_of(target) {
@@ -230,7 +234,8 @@ impl<'w> Accountant<'w> {
         Spans::new(periods)
     }
 
-    /// Returns the period for which one of the target's agents has not delivered its results yet.
+    /// Returns the period for which the target's results are incomplete, because at least one of
+    /// its agents has yet to deliver them.
     fn undelivered(&self, target: &Name) -> Spans {
         let pending = self.pending_agents(target);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
@@ -262,8 +267,8 @@ impl<'w> Accountant<'w> {
                 continue;
             };
 
-            // Use the agent's latest record to decide whether its results are complete. Records
-            // arrive in order, so all earlier ones have arrived too.
+            // Records arrive in order, so the agent has delivered everything up to the time of its
+            // latest record. Use that time to decide whether its results are complete.
             let delivered_until = self.sites[agent].running.last().map(|span| span.until);
             let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
             let is_complete = last_probe.max() >= Some(end.until)
@@ -300,8 +305,8 @@ impl<'w> Accountant<'w> {
 
         let mut outages = Vec::new();
         for span in failures.intersection(&up).iter() {
-            // Skip a brief failure directly before or after a full outage, because agents notice
-            // the start and the end of an outage at slightly different times.
+            // Skip a brief failure directly before or after a full outage. It only reflects that
+            // agents notice the start and the end of an outage at slightly different times.
             let adjoins_outage =
                 down.contains(span.until) || down.contains(span.from.offset_by(-1));
             if adjoins_outage && span.until.since(span.from) <= self.margin(label) {
@@ -326,8 +331,8 @@ impl<'w> Accountant<'w> {
 /// periods that were added to the fleet file before it.
 ///
 /// Editing a maintenance window, for example to rename one of its targets, makes it look newly
-/// added. To avoid listing it again as retroactive, the time before the edit is left out if earlier
-/// periods cover all of it.
+/// added. The part before the edit would then be listed a second time, as maintenance that was
+/// declared retroactively. That part is therefore left out if earlier periods cover all of it.
 fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
     let Some(past) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
         return Some(period.span);

@@ -63,7 +63,7 @@ pub(super) enum TimeUse {
 pub(super) struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
-    /// Restricts this explanation to the time in which the target had this state. If `None`, it
+    /// If set, the explanation applies only while the target was in this state. If `None`, it
     /// applies to both `State::Stale` and `State::Unknown`.
     pub state: Option<State>,
 }
@@ -90,12 +90,13 @@ impl TimeTotals {
     }
 }
 
-/// The classification of a target's time, as sorted periods that don't overlap.
+/// A target's time, divided into periods of uptime, downtime, excluded time and unobserved time.
+/// The periods are sorted and don't overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Ledger(Vec<(Span, TimeUse)>);
 
 impl Ledger {
-    /// Classifies the periods in which a target `existed`, based on the state `changes` in its
+    /// Classifies the time during which a target existed, based on the state changes in its
     /// timeline.
     pub fn new(
         existed: &Spans,
@@ -159,8 +160,8 @@ impl Ledger {
     }
 }
 
-/// Classifies the moment `at` as up, down or unobserved. The caller must already have handled
-/// excluded maintenance.
+/// Classifies the moment `at` as up, down or unobserved. Maintenance windows with `exclude` set are
+/// not considered here, so the caller must check for them first.
 fn use_at(at: Wall, changes: &[StateChange], explanations: &[Explanation]) -> TimeUse {
     let passed = changes.partition_point(|(from, _)| *from <= at);
     let state = changes[..passed].last().map_or(State::Stale, |(_, state)| *state);

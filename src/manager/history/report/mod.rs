@@ -51,8 +51,8 @@ pub struct ReportStats {
     pub uptime: Uptime,
     /// The time for which probing was scheduled.
     pub scheduled_ms: u64,
-    /// The time for which the targets existed, broken down into up, down, excluded and unobserved.
-    /// It is empty in per-agent statistics.
+    /// How long the targets existed, split into up, down, excluded and unobserved time. All zero in
+    /// per-agent statistics.
     pub(crate) time: TimeTotals,
     /// The time excluded from uptime by maintenance windows that were added retroactively.
     pub(crate) excluded_afterwards_ms: u64,
@@ -141,9 +141,9 @@ pub struct TargetReport {
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.
     pub(crate) existed: Spans,
-    /// The time in `existed`, classified as up, down, excluded or unobserved.
+    /// A breakdown of the `existed` periods into up, down, excluded and unobserved time.
     ledger: Ledger,
-    /// The last group that the target had within the report.
+    /// The group that the target last belonged to during the report's period.
     pub group: Option<Name>,
     pub tags: Vec<Name>,
     /// Probe statistics summed over all agents, with the uptime of the target's combined timeline.
@@ -258,8 +258,9 @@ impl Report {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
-            // Per-agent statistics don't track unobserved time, so use the time for which the agent
-            // was scheduled to probe as the minimum total.
+            // Per-agent statistics don't track unobserved time, so their total would be too low.
+            // Make the total at least as long as the time for which the agent was scheduled to
+            // probe.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
@@ -290,8 +291,8 @@ impl Report {
         self
     }
 
-    /// Returns the share of an agent's connections that lost a packet, over all of the report's
-    /// targets.
+    /// Returns the fraction of connections from the agent `site` that lost a packet, across all
+    /// targets in the report.
     pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
@@ -304,8 +305,8 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
     Ok(run(data, fleet, since, until)?.outages)
 }
 
-/// Returns the report of a target, or `None` if it was not in the selection `part` at any time in
-/// the window.
+/// Returns the report for `target`, or `None` if the target was never among those selected by
+/// `part` during the report's time window.
 fn target_report(
     past: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
@@ -378,8 +379,8 @@ fn statistics(
     (all, agents)
 }
 
-/// Returns statistics for one agent or for all agents, with only the uptime and the scheduled time
-/// filled in.
+/// Returns a target's statistics as seen by `agent`, or by all agents if it is `None`. Only the
+/// uptime and the scheduled time are filled in.
 fn availability(
     past: &HistoryWindow<ProbeCounts>,
     target: &Name,
@@ -425,15 +426,15 @@ fn add_to_groups(
     }
 }
 
-/// Adds a suffix to the names of targets that have shared a name, to tell them apart. The target
-/// that holds the name in the catalogue keeps it unchanged.
+/// Adds a suffix to duplicate target names, which occur when a name has been reused. The target
+/// that has the name without a suffix in the catalogue keeps it unchanged.
 fn make_names_unique(targets: &mut [TargetReport]) {
     let keeping = targets.iter().filter(|target| target.name == target.label);
     let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
     for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
         if taken.contains(&target.name) {
-            // Prefer the target's unique name in the catalogue, because that name also selects the
-            // target on the command line.
+            // Prefer the target's label (its unique name in the catalogue), because users can pass
+            // the label on the command line to select the target.
             let is_label_usable =
                 target.label.as_str().starts_with(&format!("{}.former", target.name))
                     && !taken.contains(&target.label);

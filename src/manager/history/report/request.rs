@@ -29,7 +29,8 @@ words! {
 pub(crate) struct ReportRequest {
     /// The period, which ends no later than `now`.
     pub period: Span,
-    /// The requested month, if any. The period is shorter if the month has not ended.
+    /// The requested month, if any. If the month has not ended, `period` covers only the part up to
+    /// `now`.
     pub month: Option<Month>,
     pub now: Wall,
     pub zone: Zone,

@@ -23,7 +23,7 @@ const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// The period from when the first of the targets became unobserved until all of them were
+    /// Starts when the first of the targets became unobserved, and ends when all of them were
     /// observed again.
     pub span: Span,
     pub cause: UnobservedCause,
@@ -182,7 +182,7 @@ pub(super) fn describe_failure(failure: Option<&Failure>) -> String {
     failure.map(|failure| strip_connect_prefix(&failure.text)).unwrap_or_default()
 }
 
-/// Formats a duration, truncated to at most two units, such as `23h59m`.
+/// Formats a duration using at most two units, rounding down: `23h59m`.
 pub(super) fn length_text(ms: u64) -> String {
     const SECOND: u64 = 1_000;
     const MINUTE: u64 = 60 * SECOND;

@@ -43,8 +43,8 @@ const CLOCK_SETS_MAX: usize = 4096;
 /// The placeholder `seq` for a boot whose time is known from a keepalive, but whose `clock` record
 /// has not arrived yet. This value is stored on disk.
 const AWAITED: u64 = u64::MAX;
-/// Clocks are assumed to drift by at most one part in this many. This limits how far a delayed
-/// keepalive can shift the estimated boot time.
+/// The maximum assumed clock drift, as a divisor of the elapsed time: 3,000 means 1 ms every 3
+/// seconds. This limits how far a delayed keepalive can shift the estimated boot time.
 const MAX_DRIFT_DIVISOR: i64 = 3_000;
 
 /// How far the agent's clock was ahead of the manager's, from record `seq` on.
@@ -60,8 +60,9 @@ struct Offset {
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
-    /// Whether the boot time was estimated, for lack of better evidence, by assuming that the host
-    /// rebooted right after this boot's last record.
+    /// Whether the boot time is only an estimate. When there is no better evidence, we assume that
+    /// the host rebooted right after this boot's last record, and subtract that record's uptime
+    /// from the time of the next boot.
     is_estimate: bool,
 }
 
@@ -143,8 +144,8 @@ fn signed(ms: u64) -> i64 {
 }
 
 impl ClockSetting {
-    /// Returns the host's boot time on the manager's clock, if a keepalive has measured this
-    /// entry's clock offset.
+    /// Returns when the agent's host booted, according to the manager's clock. Returns `None`
+    /// unless this entry's clock offset was measured from a keepalive.
     fn booted_ms(&self) -> Option<i64> {
         if self.is_estimate.is_some() {
             return None;
@@ -173,8 +174,9 @@ impl AgentState {
             self.announced_epochs.clear();
         }
 
-        // Choose a clock offset from the possible range, which is wide on a slow link. In order of
-        // preference, use the previous offset, zero, or the midpoint.
+        // The two readings only narrow the clock offset down to a range, which is wide on a slow
+        // link. Keep the previous offset if it is in that range. Otherwise use zero if that is in
+        // range, or else the midpoint.
         let min_ms = diff_ms(at, between[1]);
         let max_ms = diff_ms(at, between[0]);
         let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
@@ -182,10 +184,12 @@ impl AgentState {
         self.clock_offset_ms = Some(likely.unwrap_or(min_ms / 2 + max_ms / 2));
     }
 
-    /// Updates the host's boot time from a keepalive with the agent's wall time and uptime.
+    /// Updates the boot time of the agent's host, using the wall time and uptime that the agent
+    /// sent in a keepalive.
     ///
-    /// `current` is the agent's current run. The first keepalive of a session (`is_first`) uses the
-    /// offset that [`AgentState::record_hello`] has just measured.
+    /// `current` is the agent's current run. For the first keepalive of a session (`is_first`), the
+    /// boot time is corrected by the clock offset that [`AgentState::record_hello`] has just
+    /// measured.
     pub fn compare_clocks(
         &mut self,
         (at, up): (Wall, Option<&HostUptime>),
@@ -250,9 +254,11 @@ impl AgentState {
     /// Checks, after a restart of the manager, whether the manager's clock was wrong before the
     /// restart.
     ///
-    /// It was wrong if the host's boot time has changed and now agrees better with the agent's
-    /// clock. The earlier measurements are then corrected. If the boot time has changed in any
-    /// other way, they are marked as final.
+    /// The boot time of the agent's host was `previous_ms` by the manager's clock before the
+    /// restart, and is `booted_ms` now. If they differ and `booted_ms` is closer to `base_ms`, the
+    /// boot time by the agent's own clock, then the manager's clock was wrong and the earlier clock
+    /// offsets are corrected. If they differ in any other way, or `previous_ms` is unknown, those
+    /// offsets are marked as final.
     fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
         match previous_ms {
             Some(previous_ms) if is_near(previous_ms, booted_ms) => {}
@@ -264,8 +270,8 @@ impl AgentState {
     }
 
     /// Stores the clock offset measured from a keepalive, if it is the first measurement since the
-    /// host booted or if it implies a different boot time. A changed boot time applies from record
-    /// `next_seq` on.
+    /// agent's host booted or if it implies a different boot time than the stored offset does. In
+    /// the second case, the new offset applies from record `next_seq` on.
     fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
         match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
@@ -292,8 +298,8 @@ impl AgentState {
         }
     }
 
-    /// Returns when `boot` took place, according to the latest keepalive that the agent sent during
-    /// it.
+    /// Returns the time at which the boot with ID `boot` occurred, on the manager's clock. It is
+    /// derived from the agent's latest keepalive for that boot.
     fn booted_ms(&self, boot: &str) -> Option<i64> {
         if let Some((_, booted_ms)) = self.boots.iter().rfind(|(name, _)| name == boot) {
             return Some(*booted_ms);
@@ -335,8 +341,8 @@ impl AgentState {
         self.clock_sets.insert(last + 1, set);
     }
 
-    /// Updates the history of the agent's clock from a received record. Returns whether it is a
-    /// `clock` record.
+    /// Updates what is known about the agent's clock from a received record. Returns `true` if the
+    /// record is a `clock` record.
     pub fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
             Body::Clock { boot, up_ms } => {
@@ -351,8 +357,8 @@ impl AgentState {
         }
     }
 
-    /// Extends the uptime range of the `ClockSetting` that applies to `record`, so that the range
-    /// includes the record.
+    /// Finds the `ClockSetting` that applies to `record`, and extends its range of host uptimes
+    /// (`up_ms`) to include the record.
     fn extend_uptime_range(&mut self, epoch: Epoch, record: &Record) {
         let mut sets = self.clock_sets.iter_mut();
         let Some(set) = sets.rfind(|set| set.epoch == epoch && set.seq <= record.seq) else {
@@ -364,10 +370,11 @@ impl AgentState {
         }
     }
 
-    /// Adds a `ClockSetting` for a `clock` record.
+    /// Adds a `ClockSetting` for a `clock` record, unless the record is a duplicate or reports only
+    /// a small correction for drift.
     fn record_clock_step(&mut self, epoch: Epoch, record: &Record, boot: String, up_ms: u64) {
-        // Apply an agent run's first clock setting from sequence number 0, so that it also covers
-        // the `start` record that precedes the `clock` record.
+        // A run begins with a `start` record followed by a `clock` record. Apply this first clock
+        // setting from sequence number 0, so that it also covers the `start` record.
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
@@ -395,8 +402,9 @@ impl AgentState {
             }
         }
         if self.clock_sets.is_empty() {
-            // Pin the clock offset of the agent's earlier runs, which have no `ClockSetting`, so
-            // that it doesn't change along with the current offset.
+            // The agent's earlier runs have no `ClockSetting`, so they would fall back to the
+            // current clock offset and shift whenever it changes. Pin their offset to zero, unless
+            // it is already pinned.
             self.otherwise_ms.get_or_insert(0);
         }
 
@@ -435,8 +443,9 @@ impl AgentState {
 
     /// Computes the clock offset of every `ClockSetting`, in record order.
     ///
-    /// The time of a boot comes from keepalives if there were any, and is otherwise estimated from
-    /// the next boot. For that reason, the boots are processed from newest to oldest.
+    /// The offsets depend on when the host booted. If the agent sent no keepalives during a boot,
+    /// the boot time is estimated from the following boot, so the boots are processed from newest
+    /// to oldest.
     fn offsets(&self) -> impl Iterator<Item = (Epoch, Offset)> {
         let mut by_boot = Vec::new();
         // The time of the next boot's first record, on the manager's clock.
@@ -461,7 +470,8 @@ impl AgentState {
         Some(BootTime { ms, is_estimate: false })
     }
 
-    /// Computes the offset for each clock setting of one boot. If the boot time is unknown, the
+    /// Computes how far ahead the agent's clock was during one boot. The clock may have been set
+    /// several times, so there is one offset per entry in `boot`. If the boot time is unknown, the
     /// latest known offset is used.
     fn offsets_in_boot(
         &self,
@@ -472,8 +482,9 @@ impl AgentState {
         let mut booted_ms = booted.map(|booted| booted.ms);
         let mut offsets = Vec::new();
         for set in boot {
-            // Prefer the boot time that was measured for this clock setting, because a suspend
-            // makes the host appear to have booted later.
+            // Use the boot time that was measured while this clock setting was in effect, if there
+            // is one. The apparent boot time can change within a boot, because each suspend moves
+            // it later.
             booted_ms = set.booted_ms().or(booted_ms);
             let ahead_ms = ignore_small(match booted_ms {
                 Some(booted_ms) => set.base_ms.saturating_sub(booted_ms),
@@ -484,12 +495,13 @@ impl AgentState {
         offsets
     }
 
-    /// Estimates when the host booted, if the agent never connected between that boot and the next
-    /// one.
+    /// Estimates when the agent's host booted, for a boot during which the agent never connected.
+    /// `next_ms` is the time of the next boot's first record.
     ///
-    /// Two clock offsets are tried in turn: zero and the latest known offset. An offset is accepted
-    /// if it puts the boot's records after the `earlier` boots and before `next_ms`. If neither
-    /// does, the boot's last record is assumed to be at `next_ms`.
+    /// The estimate uses the host's own clock. It first assumes that the clock was correct, and
+    /// then that it was off by the latest known offset. An assumption is accepted if it puts the
+    /// boot's records after the `earlier` boots and before `next_ms`. If neither does, the boot's
+    /// last record is assumed to be at `next_ms`.
     fn date_by_own_clock(
         &self,
         boot: &[ClockSetting],

@@ -36,7 +36,7 @@ const RUNS_MAX: usize = if cfg!(test) { 400 } else { 10_000 };
 const NAME_FILE: &str = "agent";
 /// The file that lists the agent's former names, each with the time at which it was replaced.
 const FORMER_NAMES_FILE: &str = "former-names.json";
-/// The maximum number of former names. The oldest are dropped.
+/// Maximum number of former names kept per agent. The oldest are dropped first.
 const FORMER_NAMES_MAX: usize = 100;
 
 /// One agent's history, open for writing.
@@ -86,13 +86,13 @@ fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())
 }
 
-/// Adds each agent run that has only unreadable segments to `runs`, with the `order` number from
-/// its file names.
+/// Reserves the `order` number of each agent run whose segments are all unreadable, by adding the
+/// run to `runs`. The number is taken from the segments' file names.
 ///
 /// A failed write or a power cut can leave a run's first segment empty, and the index ignores such
-/// a file. The run must keep its number so that the next write replaces the file. Otherwise,
-/// readers would find the run under two numbers, and the audit would report the empty one as
-/// missing.
+/// a file. The run must keep its number so that the next write uses the same file name and replaces
+/// the file. Otherwise, readers would find the run under two numbers, and the audit would report
+/// the one with the empty file as missing.
 fn reserve_orders(runs: &mut Runs, index: &Index, agent: Id) -> Result<()> {
     for segment in list_segments(&index.dir)? {
         if !runs.contains(segment.epoch) && index.epoch(segment.epoch).is_none() {
@@ -196,14 +196,15 @@ impl History {
         self.index.locate(epoch, seq)?.checksum(seq).ok()?
     }
 
-    /// Records that `epoch` branched off an earlier epoch after a restore from a snapshot, so that
-    /// its first record is `after + 1`.
+    /// Records that `epoch` starts at sequence number `after + 1`. This happens when an agent is
+    /// restored from a snapshot, and `epoch` branches off an earlier epoch.
     pub fn begin_after(&mut self, epoch: Epoch, after: u64) -> Result<()> {
-        // Set the starting sequence number only if the epoch has no records yet, because it is
-        // already known once there are any.
+        // If the epoch already has records, they determine its starting sequence number, so there
+        // is nothing to set.
         if self.cursor(epoch) == 0 && after > 0 {
             self.runs.record_deletion(&SegmentHeader { last: after, ..self.tail(epoch) });
-            // Save now, so that the sequence numbers up to `after` never look like lost records.
+            // Save the starting point now. Without it, readers would mistake sequence numbers 1 to
+            // `after` for lost records.
             self.save_runs()?;
         }
         Ok(())
@@ -249,8 +250,8 @@ impl History {
         if through <= self.cursor(epoch) {
             return Ok(());
         }
-        // Sync the preceding records first, so that the marker for lost records can't become
-        // durable before they do.
+        // Sync the preceding records first, so that the gap record can't reach the disk before they
+        // do.
         let cursor = self.durable_cursor(epoch, SyncTrust::Lost)?;
         let span = SeqSpan { first: cursor + 1, seq: through };
         let body = Body::Gap { first: span.first, why };
@@ -358,8 +359,9 @@ impl History {
         self.index.bytes()
     }
 
-    /// Returns the next segment to compact, and the record ranges whose boundaries a summary must
-    /// not cross. Returns `None` once summaries make up half of the history.
+    /// Returns the next segment to compact, together with the ranges of records at whose boundaries
+    /// the summaries must be split. Returns `None` once compacted segments make up half of the
+    /// history's size.
     pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
@@ -368,8 +370,8 @@ impl History {
         }
 
         let mut boundaries = self.index.edges_in(segment);
-        // Don't summarize the segment's last record, because an agent that still has that record
-        // will verify its checksum.
+        // Keep the segment's last record out of the summary, because an agent that still has that
+        // record will compare its checksum with that of our copy.
         boundaries
             .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
@@ -398,8 +400,9 @@ impl History {
         let end = self.end_of_oldest(epoch)?;
         let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
         self.runs.record_deletion(&end);
-        // Record the deletion on disk first, so that deleted records never appear to be lost. If
-        // that fails on a full disk, try again after the deletion has freed space.
+        // Save the deletion to disk before removing the segment. Otherwise, a crash in between
+        // would make the deleted records look like data loss. If the save fails because the disk is
+        // full, retry it once the removal has freed space.
         let saved = self.save_runs();
         self.index.remove_through(epoch, through, None)?;
         saved.or_else(|_| self.save_runs())?;
@@ -412,9 +415,9 @@ impl History {
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));
         };
-        // Use the start of the next segment only if the oldest segment's file is gone. The
-        // segment's own end is better, because a segment that was lost between the two must not
-        // count as deleted.
+        // Fall back to the start of the next segment if the oldest segment's file is gone.
+        // Otherwise, prefer the end recorded in that file: if a segment between the two was lost,
+        // the fallback would count its records as deleted rather than lost.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

@@ -31,8 +31,9 @@ pub use crate::compat::in_manager_store_replay::*;
 const BATCH_RECORDS: usize = 512;
 /// Maximum number of batches that wait for the consumer.
 const BATCHES_AHEAD: usize = 8;
-/// The maximum amount by which a record's timestamp may exceed the start time of the next segment.
-/// This can happen because probes take time, and small clock offsets are not corrected.
+/// The safety margin used when selecting segments by time. A segment can contain records that are
+/// later than the start of the next segment, because probes take time and small clock offsets are
+/// not corrected.
 const SLACK: Duration = Duration::from_secs(600);
 
 /// Calls `each` once for every record of the history in `dir`, in order.
@@ -48,8 +49,8 @@ pub fn replay(
     replay_period(dir, clocks, Span { from: since, ..Span::ALL }, each)
 }
 
-/// Like [`replay`], but also skips the segments after `period`, except for the first one. That
-/// segment shows when a gap in the records at the end of the period ended.
+/// Like [`replay`], but also skips the segments after `period`. The first of those segments is
+/// still read: if the period ends during a gap in the records, it shows when the gap ended.
 pub(crate) fn replay_period(
     dir: &Path,
     clocks: &Clocks,
@@ -143,14 +144,14 @@ fn lines_within(
     Ok(())
 }
 
-/// Returns how many of `segments` to read in order to get all records before `until`, plus one
-/// segment of later records.
+/// Returns how many of `segments`, counting from the first, must be read to get all records before
+/// `until`. The count includes one extra segment of later records, if there is one.
 fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wall) -> usize {
     if until == Span::ALL.until {
         return segments.len();
     }
-    // Check both the first and the last timestamp before treating a segment as later than `until`,
-    // because the clock may have been set back.
+    // Treat a segment as later than `until` only if both its first and last timestamps are. If the
+    // clock was set back, a segment can end earlier than it starts.
     let later = segments.iter().rev().take_while(|segment| {
         let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
         times.iter().all(|at| *at > Some(until.after(SLACK)))
@@ -158,10 +159,11 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     segments.len() - later.count().saturating_sub(1)
 }
 
-/// Returns, for each epoch, the index of the first segment that may have records from `since` on.
+/// Returns, for each epoch, the index of the first segment that may contain records from `since` or
+/// later.
 ///
-/// A segment is assumed to end where the next one starts. If time went backwards between them, the
-/// segment is included.
+/// A segment is assumed to end when the next one starts. If the next one has an earlier start time,
+/// the clock was set back and the end is unknown, so the segment is treated as a possible match.
 pub(super) fn first_since(
     dir: &Path,
     epochs: &[Vec<SegmentName>],
@@ -252,8 +254,8 @@ pub fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
 
 /// Returns the last sequence number in the given segments of one epoch.
 pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
-    // Check the last two segments. After a failed sync, the previous segment can have later records
-    // than the newest one.
+    // Check the last two segments, because after a failed sync the older one can end at a higher
+    // sequence number than the newer one.
     let from = segments.len().saturating_sub(2);
     Ok(walk(dir, &segments[from..], |_| {})?.next - 1)
 }

@@ -1,9 +1,11 @@
-//! Building blocks for the pages: labels for states, causes, times and statistics, strips (rows of
-//! uptime bars), and the table of targets.
+//! Building blocks for the web pages: the table of targets, strips of uptime bars, and labels for
+//! states, causes, times and statistics.
 //!
-//! During the first days, hourly bars would be mostly empty, so the table shows one bar per recent
-//! probe instead. All text is escaped, and public views get no text that could contain an address
-//! or an agent's name.
+//! While there is less than about two days of history, most hourly bars would be empty, so the
+//! table shows one bar per recent probe instead.
+//!
+//! All text is escaped. Public views omit any text that could contain an address or an agent's
+//! name.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,11 +33,11 @@ pub const TEXT_LEN_MAX: usize = 160;
 const PROBE_BARS: usize = 30;
 /// Number of uptime bars shown per target.
 pub const BARS: usize = Series::Hours.size().1;
-/// Distance between the bars of hours or days, in pixels.
+/// Distance from the start of one hourly or daily bar to the start of the next, in pixels.
 const HISTORY_PITCH: usize = 4;
 /// Distance between the bars of single probes, in pixels.
 const PROBE_PITCH: usize = 12;
-/// The history length below which more than half of the hourly uptime bars would be empty.
+/// A history shorter than this would leave more than half of the hourly uptime bars empty.
 const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
@@ -107,8 +109,8 @@ pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
     Some(format!("seen {}", describe_observers(agents, total)))
 }
 
-/// Formats a duration in a single unit. Durations between one hour and two days are shown in hours
-/// and minutes.
+/// Formats a duration in whole seconds, minutes, hours or days. Hours are used up to two days, and
+/// are followed by any remaining minutes, as in `26 h 5 min`.
 pub fn format_elapsed(duration: Duration) -> String {
     let s = duration.as_secs();
     match s {
@@ -129,8 +131,8 @@ pub fn format_elapsed_coarse(duration: Duration) -> String {
     }
 }
 
-/// Formats a period of `days`, or the history's `age` if that is shorter: `30 days`, `5 h`,
-/// `4 min`.
+/// Formats the length of a window of `days` days, capped at the `age` of the history. For example:
+/// `30 days`, `5 h` or `4 min`.
 pub fn format_window(days: u64, age: Duration) -> String {
     let s = age.as_secs().min(days * 86_400);
     format_elapsed(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
@@ -248,8 +250,8 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
         x += width;
     }
 
-    // Override the style sheet's dash pattern for per-probe bars, because it only fits the spacing
-    // of hourly and daily bars.
+    // The style sheet's dash pattern only fits the spacing of hourly and daily bars, so override it
+    // when each bar is a single probe.
     let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
     let mut content = String::new();
     for (style, data) in paths {
@@ -305,14 +307,15 @@ pub struct Table<'v> {
     pub view: &'v View,
     /// The period that one uptime bar represents.
     pub bar_unit: Series,
-    /// The length of the longest history among the rows.
+    /// How far back the recorded history goes, for the row with the oldest data.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
     pub has_silences: bool,
 }
 
 impl<'v> Table<'v> {
-    /// Creates a table whose rows have the combined uptime `total`.
+    /// Creates a table. `total` is the combined uptime of its rows, and is used to find how far
+    /// back their history goes.
     pub fn new(view: &'v View, bar_unit: Series, total: &UptimeSummary) -> Table<'v> {
         let age = view.now.since(total.since.unwrap_or(view.now));
         Table { view, bar_unit, age, has_silences: false }
@@ -323,8 +326,9 @@ impl<'v> Table<'v> {
         self.age < SHORT_HISTORY
     }
 
-    /// Formats the column headings. `first` is the heading of the name column. `bars` is the
-    /// heading of the uptime bars, and is not used if each bar shows a single probe.
+    /// Formats the column headings. `first` is the heading of the name column, and `bars` is the
+    /// heading of the uptime bars. While the history is short, the bars show individual probes, and
+    /// a fixed heading replaces `bars`.
     pub fn column_headings(&self, first: &str, bars: &str) -> String {
         let window = format_window(30, self.age);
         let mut short = "uptime 24 h";
@@ -340,8 +344,8 @@ impl<'v> Table<'v> {
         )
     }
 
-    /// Formats the uptime cells for the last day and the last month. The day's cell is empty while
-    /// the history is short.
+    /// Formats the uptime cells for the last day and the last month. The day's cell stays empty
+    /// until about two days of history have been recorded.
     pub fn uptime_cells(&self, summary: &UptimeSummary) -> [String; 2] {
         let day =
             if self.has_short_history() { String::new() } else { format_uptime(&summary.day) };

@@ -162,8 +162,8 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
-        // Stop after the last variable. Its value may contain a slash, in which case the text that
-        // follows is part of the path.
+        // If the host or port contains variables, cut the URL off after the last one. Its value may
+        // contain a slash, which would make the text after it part of the path.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
         url[..end].to_string()
     }

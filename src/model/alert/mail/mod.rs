@@ -28,8 +28,8 @@ pub struct MailSettings {
     pub(crate) password_file: Option<String>,
     pub(crate) from: Mailbox,
     pub(crate) to: Vec<Mailbox>,
-    /// How to verify the server's certificate. If `None`, the rule depends on whether a login is
-    /// configured.
+    /// How to verify the server's certificate. If `None`, a trusted certificate is required only if
+    /// the connection uses a login or implicit TLS.
     pub(crate) cert: Option<CertRule>,
 }
 
@@ -81,7 +81,8 @@ pub(crate) struct SmtpUrl {
 }
 
 impl SmtpUrl {
-    /// Returns whether the port is the standard port of the other scheme, such as 465 for `smtp`.
+    /// Returns whether the URL combines one scheme with the other's default port, such as `smtp`
+    /// with port 465, which belongs to `smtps`.
     pub(crate) fn has_port_of_other_scheme(&self) -> bool {
         self.address.port == default_port(!self.is_implicit_tls)
     }

@@ -34,8 +34,8 @@ struct Capability {
 
 const TRUSTED_CERT: &str = "trusted-cert";
 
-/// The capabilities of this release. Downgrades are applied from the last entry to the first, so a
-/// downgraded target may still need a capability that is listed earlier.
+/// The capabilities of this release. Order matters: downgrades are applied from the last entry to
+/// the first, so the result of a downgrade may only depend on capabilities that are listed earlier.
 const CAPABILITIES: &[Capability] = &[
     Capability {
         word: TRUSTED_CERT,
@@ -172,7 +172,8 @@ enum Limitation {
 pub struct Limitations(BTreeMap<Name, Limitation>);
 
 impl Limitations {
-    /// Returns whether the agent does not check `target` at all.
+    /// Returns whether `target` is withheld from the agent, because the agent can't check it at
+    /// all.
     pub(crate) fn withholds(&self, target: &Name) -> bool {
         self.0.get(target) == Some(&Limitation::Withheld)
     }

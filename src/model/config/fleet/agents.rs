@@ -35,9 +35,9 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
-    /// Whether this is the built-in agent, added automatically although the fleet file doesn't
-    /// enable it. By default it then handles only heartbeats and targets with credentials, which
-    /// must not be sent to all agents.
+    /// Whether this is the built-in agent and was added implicitly, without being enabled in the
+    /// fleet file. By default, such an agent handles only the targets that must not be sent to all
+    /// agents: heartbeats and targets with credentials.
     pub(crate) is_implied: bool,
 }
 
@@ -63,14 +63,15 @@ impl FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// Returns the entry for a built-in agent that the fleet file doesn't enable. It is added
-    /// implicitly for targets that remote agents must not handle.
+    /// Returns the entry for the built-in agent when a target needs it but the fleet file doesn't
+    /// enable it. Heartbeats and targets with credentials need it unless other agents are named for
+    /// them.
     pub(super) fn implied() -> FleetAgent {
         FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }
 
-    /// Configures the agent to connect to the manager, using only the key that it receives when it
-    /// joins.
+    /// Configures the agent to connect to the manager, and to authenticate with the key that it
+    /// receives when it joins the fleet. Any `key_file` setting is cleared.
     pub fn use_join_key(&mut self) {
         self.contact = Contact::DialsIn;
         self.key_file = None;

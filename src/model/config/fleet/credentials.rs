@@ -26,8 +26,9 @@ impl FleetTarget {
     }
 }
 
-/// Reports targets whose credentials are meant for the built-in agent, but would be sent to a
-/// remote agent that uses the built-in agent's name.
+/// Reports targets whose credentials would be sent to the wrong agent. A target with credentials
+/// defaults to the built-in agent, so it must list its agents explicitly if a remote agent has
+/// taken the built-in agent's name.
 pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
     if !fleet.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && !agent.is_built_in()) {
         return;

@@ -58,18 +58,18 @@ pub struct Selection {
     targets: Option<HashSet<Name>>,
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
-    /// If set, only these agents may be shown. It is set when the selection consists of groups that
-    /// have their own agents. Unlike `excluded_agents`, it also hides agents that have since been
-    /// removed from the fleet.
+    /// If set, only these agents may be shown. This is used when the selection consists of groups
+    /// that have their own agents. An allowlist also hides agents that have been removed from the
+    /// fleet, which `excluded_agents` does not.
     allowed_agents: Option<HashSet<Name>>,
-    /// The patterns from which the selection was built, which are also needed to select past data.
-    /// The list is empty if the whole fleet is selected.
+    /// The patterns from which the selection was built, or an empty list if the whole fleet is
+    /// selected. They are kept so that they can also be matched against historical data.
     patterns: Vec<Pattern>,
 }
 
 impl Selection {
-    /// Creates a selection for history queries, which covers each target for the time that it
-    /// belonged to `group`.
+    /// Creates a selection for querying the history of `group`. A target is included only for the
+    /// periods in which it belonged to the group.
     pub(crate) fn of_group(group: &Name) -> Selection {
         let pattern =
             format!("{GROUP}{group}").parse().expect("a group's name makes a valid pattern");
@@ -91,7 +91,8 @@ impl Selection {
         self.patterns.is_empty() || any_matches(&self.patterns, target)
     }
 
-    /// Returns whether the selection includes the periods in which `target` belonged to `group`.
+    /// Returns whether the selection includes the part of `target`'s history during which it
+    /// belonged to `group`.
     pub(crate) fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
         self.matches((&target.label, group))
     }
@@ -127,20 +128,20 @@ impl Selection {
                 && (is_target(&name) || self.excluded_agents.contains(&name));
             is_hidden.then_some("others")
         });
-        // Collapse each list of redacted names into a single "others". Each pass halves the length
-        // of such a list.
+        // Collapse consecutive redacted names into a single "others". Each `replace` merges pairs,
+        // so two calls handle up to four names in a row.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
 
-/// A list of only the built-in agent. It is the default for heartbeats and targets with
-/// credentials, which must not be sent to all agents.
+/// An agent list that contains only the built-in agent. Heartbeats and targets with credentials use
+/// it by default, because they must not be sent to every agent.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {
-    /// Returns whether the target must not be sent to all agents by default. This applies to
-    /// heartbeats, whose check-ins go to only one agent, and to targets with credentials, which
-    /// must not be stored at every site.
+    /// Returns whether the target's agents must be chosen explicitly instead of defaulting to all
+    /// agents. This applies to heartbeats, whose check-ins go to only one agent, and to targets
+    /// with credentials, which must not be stored at every site.
     fn needs_named_agents(&self) -> bool {
         self.kind.is_heartbeat() || self.has_credentials()
     }
@@ -264,8 +265,10 @@ impl Fleet {
 
     /// Removes the groups that match `patterns`, and returns the names of everything removed.
     ///
-    /// Their agents are removed too, unless they are in another group or still needed. Alerts,
-    /// exports and maintenance windows are removed if `patterns` were their only target patterns.
+    /// A group's agents are removed too, unless they belong to another group or can't be removed,
+    /// for example because no other agent probes one of their targets. `patterns` are also deleted
+    /// from the target lists of alerts, exports and maintenance windows, and any of these whose
+    /// list becomes empty is removed.
     pub fn remove_groups(&mut self, patterns: &[Pattern]) -> Vec<Name> {
         let (removed_groups, remaining): (Vec<_>, Vec<_>) = std::mem::take(&mut self.groups)
             .into_iter()

@@ -42,8 +42,8 @@ pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat
     keys.duration("grace", &mut heartbeat.grace, GRACE);
 }
 
-/// Reports heartbeats that are not assigned to exactly one agent, or that an agent uses to test its
-/// uplink (in its `anchors` list).
+/// Reports a problem for each heartbeat that is not assigned to exactly one agent, or that appears
+/// in an agent's `anchors` (the targets that test its uplink).
 pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
     for (index, target) in fleet.targets.iter().enumerate() {
         if !target.kind.is_heartbeat() {

@@ -72,7 +72,7 @@ pub enum SkipReason {
     Unparsable(String),
 }
 
-/// A protocol that a list mentions explicitly.
+/// A protocol that is named explicitly in an imported list of targets.
 #[derive(Clone, Copy)]
 enum Protocol {
     Tcp,
@@ -131,8 +131,8 @@ impl FromStr for FleetTarget {
     }
 }
 
-/// Returns the error for a host without a port in the fleet file, where a ping target must be
-/// written as `ping://HOST`.
+/// Returns the error message for a target in a fleet file that has a host but no port. The message
+/// suggests `ping://HOST`, because a bare host is not accepted as a ping target there.
 fn suggest_ping(host: &str) -> String {
     format!("it {NO_PORT}; to ping it, write ping://{host}")
 }
@@ -160,7 +160,7 @@ pub fn parse_service_list(list: &str) -> Vec<Service> {
     services
 }
 
-/// Parses lines that may be free-form, or may contain any number of tables with header rows.
+/// Parses a mix of free-form lines and tables. Each table starts with a header row.
 fn parse_table(lines: &[&str]) -> Vec<Service> {
     let has_header = lines.iter().any(|line| is_header(line));
     let mut services = Vec::new();
@@ -184,8 +184,8 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
         let found = parse_row(&row, header);
         previous_row = row;
 
-        // Ignore an unparsable line that is probably just prose around a table, or a header in an
-        // unrecognized language.
+        // Ignore an unparsable line if it is probably prose outside a table, or a table header in a
+        // language that we don't recognize.
         let is_unparsable =
             found.iter().any(|row| matches!(row.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
@@ -313,8 +313,8 @@ fn is_header(line: &str) -> bool {
     let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
     let recognized =
         cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
-    // If the words are separated by single spaces, require all of them to be known column names,
-    // because the line could be a sentence.
+    // A line whose words are separated by single spaces could be a sentence, so accept it only if
+    // every word is a known column name.
     let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
     is_tabular && recognized > 1
 }
@@ -391,7 +391,8 @@ fn parse_row(line: &str, header: &str) -> Vec<Service> {
 
 /// Infers column names from the content of a row. Returns an empty list if it finds no host.
 ///
-/// The host is the first cell with an address or, failing that, the cell before the first port.
+/// The host is the first cell that contains an address. If there is none, it is the cell just
+/// before the first list of ports.
 fn guess_titles(texts: &[&str]) -> Vec<&'static str> {
     let address_index = texts.iter().position(|text| find_address(text).is_some());
     let Some(host_index) = address_index.or_else(|| Some(find_port_index(texts, 1)? - 1)) else {
@@ -570,8 +571,8 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
     services
 }
 
-/// Returns the protocol that a row specifies outside its port column. Cells of more than three words
-/// are treated as prose and ignored.
+/// Looks for a protocol name in a table row's cells other than the port column. Cells of more than
+/// three words are treated as prose and ignored.
 fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
     let short_texts: Vec<&str> =
         cells.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3).collect();
@@ -686,8 +687,8 @@ fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
     if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
 }
 
-/// Returns possible names for a row's services, starting with the values in its name columns. The
-/// host name is included only if it comes first in the row and is not the only candidate.
+/// Returns candidate names for a row's services: the values in its name columns, and then any other
+/// text labels. A candidate equal to `host` is dropped, unless it is the first of several.
 fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
     let mut names = Vec::new();
     let mut other_labels = Vec::new();
@@ -721,14 +722,14 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         .collect()
 }
 
-/// Parses a cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` applies to
-/// all ports, unless the cell specifies a different one before them.
+/// Parses a table cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` is the
+/// default. A protocol named in the cell overrides it for the ports that follow.
 fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>> {
     let mut ports = Vec::<ListedPort>::new();
     let mut in_parentheses = false;
     for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(trim_markup) {
-        // Ignore numbers in a parenthesized remark after a port. Such a remark can only specify a
-        // protocol.
+        // If a remark in parentheses follows a port, don't treat the numbers in it as ports. Only
+        // look for a protocol there.
         if word.starts_with('(') && !ports.is_empty() {
             in_parentheses = true;
         }
@@ -748,7 +749,8 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
     ports
 }
 
-/// Returns the port in `word`. For a mapping such as `8080:80` or `8080->80`, that is the first one.
+/// Returns the port in `word`. For a mapping such as `8080:80` or `8080->80`, returns the external
+/// port, `8080`.
 fn external_port(word: &str) -> Option<&str> {
     let external = word.split("->").next().unwrap_or_default();
     external.split(':').find(|part| has_digit(part) && !part.ends_with(')'))

@@ -45,8 +45,8 @@ impl Entry for Maintenance {
         keys.validated_string("zone", &mut self.zone, ZONE_EXPECTED, Zone::check);
         self.clock = self.zone.as_deref().and_then(Zone::from_posix_rule);
 
-        // Treat the times as local even if the zone is invalid, to avoid misleading follow-up
-        // errors.
+        // Parse `from` and `to` as local times whenever `zone` is given, even if it is invalid.
+        // Otherwise, an invalid zone would cause misleading errors about the times as well.
         let is_local = self.zone.is_some() || keys.given("zone").is_some();
         keys.describe("the start of a one-off window, instead of `weekly`");
         keys.key("from", &mut from, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
@@ -82,7 +82,8 @@ fn read_time(cx: &mut ParseContext<'_, '_>, is_local: bool) -> Option<Wall> {
         if !is_local {
             return parse_utc(text);
         }
-        // Append `Z` so that the UTC parser accepts the time, unless the text is only a date.
+        // Reuse the UTC parser for local times. It requires a trailing `Z`, unless the text is only
+        // a date.
         let suffix = if text.len() > "YYYY-MM-DD".len() { "Z" } else { "" };
         parse_utc(&format!("{text}{suffix}"))
             .map_err(|_| "expected a local time such as \"2026-12-01T22:00\"".to_string())

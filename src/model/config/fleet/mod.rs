@@ -144,8 +144,8 @@ impl Fleet {
     /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
     /// only written to the list if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        // Convert the `agents` field to the values of the `agents` and `local` keys, in case the
-        // fleet is being serialized.
+        // This function both serializes and parses. For serializing, first derive the values of the
+        // `agents` and `local` keys from `self.agents`.
         self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
@@ -161,8 +161,8 @@ impl Fleet {
         keys.describe("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
 
-        // Rebuild the `agents` field from the `agents` and `local` keys, in case they were just
-        // parsed.
+        // The calls above may have parsed new values into `listed` and `local`, so rebuild
+        // `self.agents` from them.
         let wants_built_in = local.unwrap_or(listed.is_none());
         self.agents = listed.unwrap_or_default();
         if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {

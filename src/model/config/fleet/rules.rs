@@ -10,8 +10,8 @@ use crate::model::{
 
 /// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// By default, rechecks (the extra probes that confirm a state change) run this many times as often
-/// as normal probes.
+/// The default number of rechecks (the extra probes that confirm a state change) per normal probe
+/// interval.
 const RECHECKS_PER_INTERVAL: u32 = 4;
 
 /// Lower bound on the result of [`Fleet::lookback`].

@@ -56,8 +56,9 @@ const SIMILAR_SCHEMES: [&str; 20] = [
     "rtmps", "nntps", "xmpps", "ipps", "udp", "rtp", "tds", "stomp",
 ];
 
-/// If `text` contains a URL whose scheme looks like a misspelling, returns a message that says so.
-/// The parser treats an unknown scheme as a plain TCP check.
+/// Returns a "did you mean" message if `text` contains a URL whose scheme looks misspelled. Such a
+/// typo could otherwise go unnoticed, because the parser treats an unknown scheme as a plain TCP
+/// check.
 pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
     let (before, _) = text.split_once("://")?;
     let scheme = before.rsplit(|c: char| !c.is_ascii_alphanumeric()).next()?.to_ascii_lowercase();
@@ -159,8 +160,8 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(authority_end);
     let (user_info, host) = authority.rsplit_once('@').unwrap_or(("", authority));
-    // Reject a password that contains both an unescaped `@` and a `?` or `#`, because part of it
-    // would be mistaken for the host.
+    // Reject a password with an unescaped `@` followed by `?` or `#`. In `user:p@ss#word@host`, for
+    // example, `ss` would be mistaken for the host.
     let is_password_cut = user_info.contains(':') && !path.starts_with('/') && path.contains('@');
     if is_password_cut {
         return Err(UNENCODED_PASSWORD.to_string());

@@ -26,8 +26,8 @@ pub struct FleetTarget {
     pub exchange: Exchange,
     /// The target's own list of agents. Use [`FleetTarget::probers`] for the effective list.
     pub agents: Option<Vec<Name>>,
-    /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
-    /// group, or the group has no agents.
+    /// The agents listed by the target's group. They probe the target unless `agents` is set.
+    /// `None` if the target has no group, or its group lists no agents.
     pub group_agents: Option<Vec<Name>>,
     /// Whether to exclude the built-in agent when this target is assigned to all agents. This is
     /// set if the fleet file does not enable that agent.
@@ -44,7 +44,8 @@ impl FleetTarget {
         FleetTarget { name, address, ..FleetTarget::default() }
     }
 
-    /// Returns a target of the kind that `address` selects.
+    /// Creates a target from a full address, which also determines the kind of check. For example,
+    /// `ping://printer` creates a ping target.
     pub(crate) fn at(name: Name, address: TargetAddress) -> FleetTarget {
         FleetTarget { kind: address.kind, ..FleetTarget::new(name, address.endpoint) }
     }
@@ -60,8 +61,8 @@ impl FleetTarget {
         let Some(suffix) = self.name.as_str().strip_prefix(&default_name) else {
             return false;
         };
-        // Also accept a numeric suffix, which is added to the default names of DNS targets that
-        // query the same name server.
+        // Also accept a numeric suffix such as `-2`. DNS targets that query the same name server
+        // would otherwise have the same default name, so they are numbered.
         let is_numbered =
             suffix.strip_prefix('-').is_some_and(|number| number.parse::<u32>().is_ok());
         suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))

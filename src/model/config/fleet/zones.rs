@@ -21,7 +21,8 @@ impl Fleet {
         zone.cloned().unwrap_or_default()
     }
 
-    /// Returns the group that contains everything that `patterns` select, if there is one.
+    /// If all the targets and groups that match `patterns` fall within a single group, returns that
+    /// group.
     pub(crate) fn sole_group(&self, patterns: &[Pattern]) -> Option<&Name> {
         if patterns.contains(&Pattern::any()) {
             return None;

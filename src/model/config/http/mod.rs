@@ -1,6 +1,8 @@
-//! The JSON forms of an HTTP check. A fleet file states the check as options of a preset (a
-//! built-in script), and agents receive it as an `http` object. This module also converts a preset
-//! to such an object, and the object to a script for older agents.
+//! Reads and writes the JSON for an HTTP check.
+//!
+//! In a fleet file, the check is written as the options of a preset (a built-in script). Agents
+//! receive it as an `http` object instead. This module also converts the preset to that object and,
+//! for older agents, the object to a script.
 
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ use crate::model::script::preset::Preset;
 use crate::model::script::{PATTERNS_MAX, TEXT_BYTES_MAX};
 use crate::model::{CheckKind, Target};
 
-/// The options of a preset (a built-in script) that only apply to HTTP.
+/// The keys that are valid only for the `http` and `https` presets (built-in scripts).
 pub(super) const HTTP_KEYS: [&str; 10] = [
     "method",
     "path",
@@ -57,7 +59,8 @@ pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
 /// Parses or serializes the `user` and `password` keys. Error messages never quote their values.
 pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let hides_secrets = keys.hides_secrets();
-    // Redact an HTTP user name that has no password, because it may be a token.
+    // Redact an HTTP user name if there is no password, because the user name may then be an access
+    // token.
     let hides_user = hides_secrets && preset.is_http() && preset.http.password.is_none();
     keys.key(
         "user",
@@ -340,7 +343,8 @@ fn check_text(text: &str) -> Result<String, String> {
 }
 
 fn read_secret_headers(cx: &mut ParseContext<'_, '_>) -> Option<Vec<SecretHeader>> {
-    // Allow one extra header, because Basic authentication adds its own to the custom headers.
+    // Allow one header more than `HEADERS_MAX`, because Basic authentication adds an
+    // `Authorization` header to the user's own.
     read_headers(cx, HEADERS_MAX + 1, SecretHeader::new)
 }
 

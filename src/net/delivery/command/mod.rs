@@ -22,8 +22,8 @@ use crate::sys::child_process::{kill, wait};
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// Maximum size of an environment variable. Linux refuses to execute a program if any variable
-/// reaches 128 KiB.
+/// Maximum length of an environment variable's value. Longer values are truncated, to stay well
+/// below the 128 KiB at which Linux refuses to execute a program.
 const VARIABLE_BYTES_MAX: usize = 16 * 1024;
 /// The exit code of shells and `env` when a command is not found.
 const EXIT_NOT_FOUND: i32 = 127;
@@ -88,7 +88,7 @@ fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> 
 
 /// Replaces misleading OS errors with their likely cause.
 fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
-    // If the program exists, report "not found" as a missing interpreter or library.
+    // If the program itself exists, "not found" must refer to its interpreter or to a library.
     if error.kind() == io::ErrorKind::NotFound && path.is_file() && dir.is_dir() {
         return io::Error::other(
             "a library or the interpreter in its first line is missing; check also that the line does not end with CR LF",

@@ -13,7 +13,8 @@ use crate::model::alert::{MailSettings, Mailbox, Notification, is_atom_char};
 const LINE_LEN_MAX: usize = 78;
 /// Maximum length of a line that has encoded words or is quoted-printable (RFC 2045, RFC 2047).
 const ENCODED_LINE_LEN_MAX: usize = 76;
-/// Maximum number of bytes in one encoded word, so that the word fits after `Subject: `.
+/// Maximum number of bytes of text in one RFC 2047 encoded word, before base64 encoding. The limit
+/// lets the word fit on the same line as `Subject: `.
 const ENCODED_WORD_BYTES_MAX: usize = 39;
 
 /// Returns the headers and body of the e-mail, with CRLF line endings and without dot-stuffing.
@@ -76,7 +77,8 @@ fn header(name: &str, words: &[String]) -> String {
     out + "\r\n"
 }
 
-/// Splits a mailbox into the words of an e-mail header, and appends `separator` to the last word.
+/// Formats a mailbox as `Name <address>`, split into words so that the header can be folded between
+/// them. Appends `separator` to the last word.
 fn mailbox_words(mailbox: &Mailbox, separator: &str) -> Vec<String> {
     let Mailbox { name, address } = mailbox;
     if name.is_empty() {

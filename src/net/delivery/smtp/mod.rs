@@ -35,7 +35,8 @@ pub(super) struct Server<'a> {
     pub(super) cert: Option<CertRule>,
     /// Whether `connect` returns a tunnel through a proxy.
     pub(super) is_proxied: bool,
-    /// Opens a connection whose deadline limits the whole session.
+    /// Opens a connection to the server. The connection's deadline applies to the whole SMTP
+    /// session.
     pub(super) connect: &'a dyn Fn() -> Result<Connection, String>,
 }
 
@@ -187,8 +188,8 @@ impl Server<'_> {
 
     /// Performs the TLS handshake. Returns whether the certificate is trusted.
     fn start_tls(&self, session: &mut Session) -> Result<bool, SessionError> {
-        // Accept any certificate by default if TLS is optional, because even plain text would be
-        // acceptable (RFC 7435).
+        // If TLS is optional, accept any certificate by default. Unauthenticated encryption is
+        // still better than the plain text that would be used otherwise (RFC 7435).
         let is_opportunistic = !self.url.is_implicit_tls && self.login.is_none();
         let default = if is_opportunistic { CertRule::Warn } else { CertRule::Trusted };
         match session.start_tls(&self.url.address.host.to_string(), self.cert.unwrap_or(default)) {

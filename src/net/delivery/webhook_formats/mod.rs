@@ -1,7 +1,8 @@
 //! Builds webhook requests in the format that each service expects.
 //!
 //! Formatting is deterministic, so a retry sends the same bytes. Untrusted text is escaped so that
-//! it cannot create links, mentions or markup. Quoted titles refer to the services' documentation.
+//! it cannot create links, mentions or markup. In the comments below, titles in quotation marks
+//! refer to sections of each service's documentation.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -12,7 +13,8 @@ use crate::base::units::{HttpUrl, timestamp};
 use crate::model::alert::{AlertEvent, Condition, EventKind, Notification, PayloadFormat, Subject};
 use crate::net::http::request::query_pairs;
 
-/// Maximum message size for ntfy, which accepts 4,096 bytes of text and twice as much JSON.
+/// Maximum size of the message text for ntfy. This leaves a margin below ntfy's limits of 4,096
+/// bytes for the text and 8,192 bytes for the whole JSON body.
 const NTFY_BYTES_MAX: usize = 3_500;
 const NTFY_TITLE_BYTES_MAX: usize = 250;
 /// Maximum length of a PagerDuty summary (see "Send an Alert Event" in its documentation).
@@ -24,14 +26,14 @@ const KEY_MANAGER_LEN_MAX: usize = 100;
 /// then. Without an `endsAt`, Alertmanager would resolve the alert after a short timeout (see its
 /// "Alerts API").
 const FIRING_FOR: Duration = Duration::from_secs(3_600);
-/// How long Alertmanager keeps an agent's "manager disconnected" alert firing. Agents send no
-/// reminders to renew it.
+/// How long Alertmanager keeps an agent's "manager disconnected" alert firing. The period is long
+/// because agents send no reminders to renew the alert.
 const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// How far in the past a resolved alert's `endsAt` is set, to allow for clock skew. Alertmanager
 /// does not resolve an alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
-/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. A watchdog alert expires
-/// after two missed reminders.
+/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. This is twice the
+/// interval at which a watchdog alert is resent, so it expires after two missed reminders.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
 
 const JSON: &str = "application/json";
@@ -45,7 +47,8 @@ struct ChatFormat {
     escape: fn(char) -> String,
     /// The JSON that precedes the text.
     prefix: &'static str,
-    /// The JSON between lines, for a service that needs each line as a separate string.
+    /// The JSON to insert between lines of text, if the service needs each line as a separate
+    /// string.
     line_separator: Option<&'static str>,
     /// The JSON that follows the text.
     suffix: &'static str,
@@ -61,8 +64,8 @@ const SLACK: ChatFormat = ChatFormat {
     suffix: r#","mrkdwn":false}"#,
 };
 
-/// The message format of Discord's "Execute Webhook" endpoint, with mentions and link previews
-/// (flag 4) disabled.
+/// The message format of Discord's "Execute Webhook" endpoint. An empty `parse` list disables
+/// mentions, and `"flags":4` disables link previews.
 const DISCORD: ChatFormat = ChatFormat {
     len_max: 2_000,
     escape: escape_markdown,

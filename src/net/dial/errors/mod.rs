@@ -23,8 +23,8 @@ pub(super) enum ErrorClass {
     Unreachable,
     Reset,
     Refused,
-    /// This host is out of file descriptors, ports or memory. This takes precedence because the
-    /// address that could not be tried might have accepted the connection.
+    /// This host is out of file descriptors, ports or memory. This class takes precedence over all
+    /// others, because an address was left untried and might have accepted the connection.
     Exhausted,
 }
 

@@ -65,9 +65,9 @@ impl From<Error> for DeliveryError {
 /// The status codes that a service documents as permanent failures.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PermanentStatuses {
-    /// Codes that reject this particular message.
+    /// Status codes which mean that the service won't accept this particular message.
     pub content: &'static [u16],
-    /// Codes that reject every message to this URL.
+    /// Status codes which mean that the service will reject every message sent to this URL.
     pub everything: &'static [u16],
 }
 
@@ -119,8 +119,10 @@ impl Post<'_> {
         self.send_on(connection, &self.url.target, &format!("post to {}", self.url.origin()))
     }
 
-    /// Sends the HTTP request on `connection`, with `target` in the request line. Fails if
-    /// `connection` is an error. Error messages start with `operation`.
+    /// Sends the HTTP request on `connection`, with `target` in the request line.
+    ///
+    /// `connection` is the result of the attempt to connect. If that failed, its error is returned.
+    /// Error messages are prefixed with `operation`.
     pub(super) fn send_on(
         self,
         connection: Result<Connection, String>,

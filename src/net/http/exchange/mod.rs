@@ -79,7 +79,7 @@ pub(crate) enum ExchangeError {
     NotHttp(Vec<u8>),
 }
 
-/// Sends `request`, and reads the response up to its status.
+/// Sends `request`, and reads the response up to the end of its status line.
 pub(crate) fn send<'c>(
     connection: &'c mut Connection,
     request: ClientRequest<'_>,
@@ -142,8 +142,8 @@ impl Response<ConnectionReader<'_>> {
     pub(crate) fn peek_length(&self) -> Option<u64> {
         let mut arrived = &self.source.buffer[self.source.consumed..];
         let mut headers = Headers::default();
-        // Ignore errors from incomplete headers, because `Content-Length` may be among those that
-        // have arrived.
+        // Parsing fails if only some of the headers have arrived. Ignore the error, because the
+        // headers parsed so far may already include `Content-Length`.
         let _ = headers.read_from(&mut arrived, self.budget);
         match headers.framing() {
             Ok(Framing::Length(length)) if self.has_body => Some(length),

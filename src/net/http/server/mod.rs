@@ -21,7 +21,8 @@ use crate::sys::log::{self, LogLimit};
 
 /// Maximum number of concurrent connections in total, not counting the reserved ones.
 const CONNECTIONS_MAX: usize = 256;
-/// Number of additional connections reserved for addresses that have presented the token.
+/// Number of additional connections reserved for IP addresses that have previously authenticated
+/// with the access token.
 const RESERVED_MAX: usize = 32;
 /// Maximum number of threads waiting for a slot. Further connections wait in the kernel's backlog.
 const WAITING_MAX: usize = 32;

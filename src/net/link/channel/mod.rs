@@ -45,7 +45,7 @@ pub struct Channel {
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
-    /// When this side sent the handshake message to which the peer replied with its hello message.
+    /// When this side sent the handshake message that prompted the peer's hello.
     pub hello_requested_at: Mono,
     /// When the peer's hello arrived. The timestamp in that hello was taken between
     /// `hello_requested_at` and this time.
@@ -100,8 +100,8 @@ impl ChannelReader {
             Err(error) if error.kind() != TimedOut => {
                 Err(Error::new(tidy_os_message(&error.to_string())))
             }
-            // The read timed out, but keep the connection open because data, possibly a partial
-            // line, arrived within the idle timeout.
+            // The read timed out, but the peer is not idle: it sent some data recently, even if
+            // only part of a line. Keep the connection open.
             Err(_) if clock::mono() < self.stream().last_received.after(idle_timeout) => Ok(false),
             Err(_) => Err(Error::new(format!("silent for {IDLE_TIMEOUT_S} s"))),
         }
@@ -195,9 +195,10 @@ impl LocalEndpoint<'_> {
 
 /// Connects to `address` and runs the handshake as the initiator.
 ///
-/// The peer may have only one of several `keys`. `key_index` selects the key to try, and is
-/// advanced when the handshake fails so that the next attempt uses the next key. Without a key, a
-/// loopback name such as `localhost` must resolve to a loopback address.
+/// The peer might know only one of the `keys`, so successive calls try them in turn: `key_index`
+/// selects the key, and is advanced when the handshake fails.
+///
+/// If `keys` is `None`, a loopback name such as `localhost` must resolve to a loopback address.
 pub fn dial(
     resolver: &Resolver,
     address: &HostPort,

@@ -121,8 +121,8 @@ pub struct EpochRange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     pub epoch: Epoch,
-    /// The epoch (agent run) from which this one was split. Records up to `after` stay in that
-    /// epoch, and the new epoch continues its numbering.
+    /// The parent epoch (agent run). Records up to sequence number `after` stay in the parent, and
+    /// the new epoch continues numbering from there.
     pub of: Epoch,
     pub after: u64,
 }
@@ -135,8 +135,8 @@ object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 pub struct Cursor {
     pub epoch: Epoch,
     pub seq: u64,
-    /// The sequence number of a record that the manager has received. The agent compares that
-    /// record's checksum with its own to detect a snapshot rollback.
+    /// The sequence number of the record that the checksum `c` belongs to. The agent compares `c`
+    /// with the checksum of its own copy to detect whether it was rolled back to a snapshot.
     pub record: Option<u64>,
     /// The checksum of `record`, or `None` if the manager no longer has the record because it was
     /// dropped or summarised.
@@ -179,8 +179,9 @@ pub struct Status {
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<HostUptime>,
-    /// Whether the agent supports checks that require a trusted certificate (`"cert": "trusted"`).
-    /// This field is only used if one of the peers predates [`ProvenHello::capabilities`].
+    /// Whether the agent can run checks that require a trusted certificate (`"cert": "trusted"`).
+    /// This field is only used if one of the peers is too old to support
+    /// [`ProvenHello::capabilities`].
     pub verifies: bool,
     /// The agent's program version, or `None` for versions before 0.2.0.
     pub version: Option<String>,
@@ -297,8 +298,8 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// From a manager: the agent wrongly assumes that its own internet connection is down. An agent
-    /// at another location sees the same targets fail, so the targets are at fault.
+    /// From a manager: the agent is wrong to conclude that its internet connection is down. The
+    /// same targets are failing for an agent at another location, so the targets are at fault.
     Overrule,
     /// The reason why the sender is closing the session.
     Bye {

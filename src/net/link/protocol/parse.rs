@@ -148,7 +148,8 @@ impl Field for TargetNow {
     }
 }
 
-/// Reads a field whose value or length must not exceed `max`.
+/// Reads a field, and fails if its size exceeds `max`. The size is the value of a number, or the
+/// length of a string or list.
 fn bounded_field<T: Field>(value: &Value<'_>, key: &str, max: u64) -> Result<T, String> {
     at_most(key, value.field(key)?, max)
 }

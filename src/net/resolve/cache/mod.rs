@@ -1,9 +1,11 @@
 //! The cached state of one host name, and the classification of lookup errors.
 //!
 //! Addresses stay valid until a name server returns a different answer, so that probing continues
-//! while lookups fail. A negative answer, by contrast, applies only to the caller that was waiting
-//! for it, unless it has been repeated. This module does no I/O: the caller performs lookups and
-//! passes in the time.
+//! while lookups fail. A negative answer (no such name, or no address) applies only to the caller
+//! that was waiting for it. It is reused for later callers only once a second lookup has confirmed
+//! it.
+//!
+//! This module does no I/O: the caller performs lookups and passes in the time.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -16,7 +18,8 @@ use crate::model::{FailureKind, Mono};
 pub const FRESH_FOR: Duration = Duration::from_secs(20);
 /// The minimum pause before a failed lookup is repeated in the background (RFC 9520, section 3.2).
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// How long the addresses from a lookup may be used without waiting for a new lookup.
+/// Maximum age at which cached addresses are used immediately, with any refresh done in the
+/// background. If they are older, the caller waits for a new lookup.
 const RECENT_FOR: Duration = Duration::from_secs(300);
 /// How long lookups must keep failing before cached addresses count as stale. A failure can take up
 /// to [`FRESH_FOR`] to be noticed, so addresses go stale about half a minute after the name server
@@ -93,16 +96,17 @@ impl DnsAnswer {
 /// The cache entry of one name.
 #[derive(Debug, Default)]
 pub struct CachedName {
-    /// The latest answer, and when it was first given.
+    /// The latest answer, and when it was first received. Repeats of the answer don't update the
+    /// time.
     answer: Option<(DnsAnswer, Mono)>,
-    /// The error from the latest lookup, if it received no answer.
+    /// The error from the latest lookup, if that lookup got no answer.
     failure: Option<String>,
     /// When the latest lookup finished.
     finished_at: Option<Mono>,
     /// When the lookup that is queued or running was requested.
     pending_since: Option<Mono>,
-    /// The request time of the oldest lookup that no name server has answered. Any answer resets
-    /// it.
+    /// When the first lookup since the last answer from a name server was requested. Any answer
+    /// resets this to `None`.
     unanswered_since: Option<Mono>,
     /// The addresses that have accepted connections, most recent first.
     preferred: Vec<SocketAddr>,
@@ -145,10 +149,12 @@ impl CachedName {
         self.has_addrs() && (self.is_pending() || self.last_lookup_failed())
     }
 
-    /// Returns whether addresses are cached, but lookups have failed or hung for [`STALE_AFTER`].
+    /// Returns whether addresses are cached, but lookups have been failing or hanging for
+    /// [`STALE_AFTER`].
     ///
-    /// A lookup must still be failing or hanging at the end of that period. A single early failure
-    /// therefore never makes the entry stale, even if the next lookup comes much later.
+    /// Elapsed time alone is not enough: a lookup must also fail or hang after that period has
+    /// passed. Otherwise, a single failure would make the entry stale just because no further
+    /// lookup was attempted.
     pub(super) fn is_stale(&self, now: Mono) -> bool {
         let Some(since) = self.unanswered_since else { return false };
         let stale_at = since.after(STALE_AFTER);
@@ -192,11 +198,13 @@ impl CachedName {
         self.unanswered_since = None;
     }
 
-    /// Returns the addresses, preferred ones first, for a caller that began to wait at `since`.
+    /// Returns the cached addresses, preferred ones first. `since` is when the caller began to wait
+    /// for the lookup, and determines whether a cached "no such name" answer is still valid.
     ///
     /// # Errors
     ///
-    /// Fails with [`FailureKind::Dns`] after a current negative answer, and otherwise with [`FailureKind::Local`].
+    /// Fails if there are no addresses: with [`FailureKind::Dns`] if there is a valid "no such
+    /// name" answer, and otherwise with [`FailureKind::Local`].
     pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (FailureKind, String)> {
         match &self.answer {
             Some((DnsAnswer::Addrs(ips), _)) => {
@@ -221,9 +229,9 @@ impl CachedName {
     /// Returns whether a cached "no such name" answer is valid for a caller that began to wait at
     /// `since`.
     ///
-    /// An answer from before `since` is valid only if it is recent and was given twice. Without
-    /// this exception, a name server that is slower than the probe's timeout could never report
-    /// that a name no longer exists.
+    /// Normally, the answer must have arrived at or after `since`. An earlier answer is also
+    /// accepted if it is recent and the name server has given it twice. Otherwise, a name server
+    /// that is slower than the probe's timeout could never report that a name no longer exists.
     fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
         let Some(finished_at) = self.finished_at else { return false };
         let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;
@@ -237,11 +245,11 @@ impl CachedName {
         self.preferred.truncate(ADDRS_MAX);
     }
 
-    /// Returns whether a probe that started at `since` used outdated DNS data, so that its result
-    /// must be discarded.
+    /// Returns whether a probe that started at `since` used outdated DNS data, in which case its
+    /// result must be discarded.
     ///
-    /// This is the case if the name has since ceased to exist, or if `has_failed` is set and the
-    /// name has since gained an address.
+    /// The data is outdated if the name has since ceased to exist. If the probe failed
+    /// (`has_failed`), it is also outdated if the name has since gained an address.
     pub fn has_moved(&self, since: Mono, has_failed: bool) -> bool {
         let Some((answer, first_given)) = &self.answer else { return false };
         *first_given >= since && (has_failed || matches!(answer, DnsAnswer::Negative(_)))
@@ -253,8 +261,8 @@ pub(super) fn is_negative_answer(error: &io::Error) -> bool {
     interpret_error(error).is_ok()
 }
 
-/// Returns the text of the negative answer that `error` represents, or else the reason why there
-/// was no answer.
+/// Interprets a lookup error. Returns `Ok` with a description if it is a negative answer, such as
+/// "there is no such name". Returns `Err` with the reason if no name server answered.
 fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
     for (code, answer) in NEGATIVE_CODES {
         if error.raw_os_error() == Some(code) {

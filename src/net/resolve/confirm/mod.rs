@@ -32,20 +32,21 @@ const CONFIG_BYTES_MAX: usize = 64 * 1024;
 ///
 /// # Errors
 ///
-/// Returns the system's error, except that an unconfirmed "no such name" is replaced with the
-/// reason why it could not be confirmed.
+/// Returns the system's error. A "no such name" error is first confirmed by querying the name
+/// servers directly. If that check fails, its error is returned instead.
 pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
     match system_lookup(host) {
-        // Confirm a "no such name" error, except on Windows, which has no `resolv.conf` and uses a
-        // separate error code for an unresponsive name server.
+        // The system's resolver may report "no such name" when no name server responded, so confirm
+        // the error by querying the servers in `resolv.conf`. Skip this on Windows, which has no
+        // such file and reports an unresponsive name server with a different error code.
         Err(error) if is_negative_answer(&error) && !cfg!(windows) => {
             if !uses_dns(&read_config("/etc/nsswitch.conf")?) {
                 return Err(error);
             }
             let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
             if config.has_records(host, &TIMEOUTS)? {
-                // The name does exist, so look it up again: the name server may have just
-                // recovered.
+                // The name server has records for the name, so the error was wrong. Retry the
+                // system lookup, because the server may have only just recovered.
                 return system_lookup(host);
             }
             Err(error)
@@ -80,7 +81,8 @@ fn uses_dns(nsswitch: &str) -> bool {
     true
 }
 
-/// The settings in `resolv.conf` that decide where a lookup is sent, and for which names.
+/// The settings in `resolv.conf` that determine which name servers are queried and which search
+/// domains are tried.
 #[derive(Debug, PartialEq, Eq)]
 struct ResolverConfig {
     servers: Vec<SocketAddr>,

@@ -62,7 +62,8 @@ impl LookupQueue {
         if self.free_threads == 0 {
             return None;
         }
-        // This linear search is short, because it only skips groups that have running lookups.
+        // This linear search is short: it only skips groups that have a lookup running, so it skips
+        // at most one group per thread.
         let turn =
             self.turns.iter().position(|group| self.groups[group].running < self.free_threads)?;
         let group = self.turns.remove(turn)?;
@@ -77,7 +78,7 @@ impl LookupQueue {
         Some(Ticket { host, group })
     }
 
-    /// Frees the thread of a lookup that has ended.
+    /// Records that a lookup has ended, which makes its thread available for another lookup.
     pub(super) fn finish(&mut self, ticket: &Ticket) {
         let state = self.groups.get_mut(&ticket.group).expect("a running lookup has a group");
         state.running -= 1;

@@ -20,14 +20,15 @@ const ISSUER_LEN_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Chain<'a>(Vec<X509<'a>>);
 
-/// The result of searching for a path from a server's certificate to a trusted CA. `from` and
-/// `until` delimit the period in which all of the server's certificates in the path are valid.
+/// The result of searching for a path from a server's certificate to a trusted CA. The certificates
+/// in the path that the server sent are all valid between `from` and `until`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CertPath {
     pub from: Wall,
     pub until: Wall,
     pub trust: Trust,
-    /// The validity period of the trusted CA's certificate, which the server need not send.
+    /// The start and end of the validity period of the trusted CA's certificate. That certificate
+    /// comes from the trust store, so the server may not have sent it.
     pub authority: [Wall; 2],
 }
 

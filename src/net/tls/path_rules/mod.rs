@@ -124,7 +124,8 @@ fn is_known_extension(id: &[u8]) -> bool {
                 | EXTENDED_KEY_USAGE,
             ],
         ) => true,
-        // Revocation and policies are not checked, so their extensions can be ignored.
+        // Accept the extensions for CRL distribution points (31) and certificate policies (32, 33,
+        // 36 and 54). They can be ignored, because neither revocation nor policies are checked.
         Some([31..=33 | 36 | 54]) => true,
         _ => false,
     }

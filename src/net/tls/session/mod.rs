@@ -218,7 +218,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         }
     }
 
-    /// Verifies the server's signature of `signed`, if the client requires it.
+    /// Verifies the server's signature over the bytes in `signed`. Does nothing unless the client's
+    /// `wants_proof` is set.
     ///
     /// TLS 1.3 does not allow RSA PKCS #1 v1.5 for handshake signatures.
     fn verify_signature(

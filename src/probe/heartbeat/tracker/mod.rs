@@ -25,8 +25,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// The largest wall clock change that is tolerated without correcting the saved start of the
-/// heartbeat's period.
+/// How far the wall clock must shift before the saved start time of the heartbeat's period is
+/// corrected to match.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -53,8 +53,8 @@ words! {
         Created = "created",
         Success = "success",
         Failure = "failure",
-        /// A deadline passed, but the job may have tried to check in while this process was not
-        /// listening.
+        /// A deadline passed, but it doesn't count as missed, because the job may have tried to
+        /// check in while this process was not listening.
         Unobserved = "unobserved",
     }
 }
@@ -98,7 +98,7 @@ pub(super) struct Tracker {
     /// How long the tracker had been waiting for a check-in at the previous poll, or `None` before
     /// this process's first poll.
     polled_age: Option<Duration>,
-    /// Whether the job has reported a failure since the previous poll.
+    /// Whether the job has signalled a failure that `poll` has not returned yet.
     has_unreported_failure: bool,
     /// Whether a check-in has changed the heartbeat's result since the previous poll.
     has_news: bool,

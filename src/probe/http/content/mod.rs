@@ -132,8 +132,9 @@ pub(super) fn examine<S: BufRead>(
         _ => Ok(()),
     };
     match charset {
-        // With an unsupported character set, report the result as unknown if it depends on text not
-        // being found, because the text may just be encoded differently.
+        // If the character set is unsupported, text may be present but go unmatched because it is
+        // encoded differently. Neither a failed check nor the absence of forbidden text can then be
+        // trusted, so report the result as unknown.
         Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
             Err(unknown(&format!("its character set is {}", redact(check, &name))))
         }
@@ -144,8 +145,8 @@ pub(super) fn examine<S: BufRead>(
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {
     for coding in headers.list("content-encoding").chain(headers.list("transfer-encoding")) {
         let coding = String::from_utf8_lossy(coding);
-        // Ignore a character set in `Content-Encoding`, as browsers do. Some servers wrongly put
-        // one there.
+        // Some servers wrongly put a character set such as `utf-8` in `Content-Encoding`. Ignore
+        // it, as browsers do.
         let harmless = ["identity", "chunked", "none", "utf-8"];
         if !harmless.iter().any(|name| coding.eq_ignore_ascii_case(name)) {
             let coding = brief_text(&redact(check, &coding), "");

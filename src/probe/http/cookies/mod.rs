@@ -8,8 +8,8 @@ use crate::model::Wall;
 const COOKIES_MAX: usize = 50;
 const COOKIE_BYTES_MAX: usize = 4096;
 
-/// A cookie. Its text stores one byte per character, because the server must get exactly the same
-/// bytes back, whatever their encoding.
+/// A cookie. Each received byte is stored as one `char` (as in Latin-1), because the server must
+/// get exactly the same bytes back, whatever their encoding.
 struct Cookie {
     name: String,
     value: String,

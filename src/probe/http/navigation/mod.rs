@@ -114,9 +114,9 @@ impl<'a> Navigation<'a> {
     pub(super) fn endpoint(&self) -> HostPort {
         let own = &self.target.address;
         let url = self.url();
-        // If the URL matches the check's `Host` header, connect to the target's own address.
-        // Servers build redirects from that header, which may name a port that they don't listen
-        // on.
+        // If the URL's host and port match the check's `Host` header, connect to the target's own
+        // address instead. Servers copy that header into their redirects, even if they don't listen
+        // on the port that it names.
         let is_announced = self
             .check
             .header("host")
@@ -130,8 +130,8 @@ impl<'a> Navigation<'a> {
         if is_same_host(host, &own.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
             return url.address.clone();
         }
-        // Map the scheme's default port to the target's own port, because a server behind a load
-        // balancer redirects to the site's public port.
+        // A server behind a load balancer redirects to the site's public port rather than its own.
+        // If the URL has the scheme's default port, connect to the target's port instead.
         if url.is_secure == self.start.is_secure && url.has_default_port() {
             return own.clone();
         }
@@ -223,8 +223,8 @@ impl<'a> Navigation<'a> {
     }
 
     /// Returns whether `status` is a redirect that the check would follow. A redirect is not
-    /// followed if the check lists its status as expected, or expects nothing but redirect
-    /// statuses.
+    /// followed if its status is among the check's expected statuses, or if all of the expected
+    /// statuses are redirects.
     pub(super) fn may_follow(&self, status: u16) -> bool {
         let listed = &self.check.status;
         let expects_redirect = !listed.is_empty()
@@ -288,7 +288,8 @@ impl<'a> Navigation<'a> {
         SentRequest { url, is_rewritten: self.is_rewritten, cookies }
     }
 
-    /// Returns the result of the check when its settings don't allow following a redirect.
+    /// Returns the check's result for a redirect that the settings don't allow it to follow. A
+    /// strict check fails; any other check passes with a note.
     fn refuse(&self, status: u16, destination: &str, obstacle: Obstacle) -> Verdict {
         let text = describe_unfollowed(destination, obstacle);
         if self.check.is_strict() {
@@ -302,8 +303,9 @@ impl<'a> Navigation<'a> {
         self.redirected.is_some()
     }
 
-    /// Returns the result of the check when `failure` prevents this agent from connecting to the
-    /// current URL.
+    /// Returns the result of the check when `obstacle` prevents the agent from following a redirect
+    /// to the current URL. A strict check, which must reach the final page, fails with `failure`.
+    /// Any other check succeeds, with a note that the redirect was not followed.
     pub(super) fn stop_at(&self, obstacle: Obstacle, failure: Failure) -> Verdict {
         if self.check.is_strict() {
             return Err(self.explain(failure));
@@ -329,8 +331,8 @@ impl<'a> Navigation<'a> {
         Err(failure)
     }
 
-    /// Like [`Navigation::explain`], adds the followed redirects to the text of `failure`. Also
-    /// mentions the status if the examined body belonged to a redirect response.
+    /// Like [`Navigation::explain`], but for a failed check of the response body. If that response
+    /// was itself a redirect, its status is added to the text too.
     pub(super) fn explain_content(&self, status: u16, mut failure: Failure) -> Failure {
         if status / 100 == 3 {
             failure.text += &format!(" (the response is {})", describe_status(status));

@@ -15,8 +15,8 @@ use http_framing::ResponseDecoder;
 
 /// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
-/// The first word of failure messages such as `returned 502 Bad Gateway`, which form a sentence
-/// once [`with_address`] prepends the server's address.
+/// The first word of failure messages such as `returned 502 Bad Gateway`. [`with_address`] puts the
+/// server's address before such a message without a colon, so that it reads as a sentence.
 const RETURNED: &str = "returned";
 
 /// The action that the caller must perform next.
@@ -46,7 +46,8 @@ pub struct ScriptRunner<'s> {
     http: ResponseDecoder,
     /// Decoded bytes that no earlier step has consumed.
     response: Vec<u8>,
-    /// Whether the last match ended mid-line, so that `response` doesn't start a new line.
+    /// Whether the last match ended mid-line, in which case the start of `response` is not the
+    /// start of a line.
     mid_line: bool,
     /// How many bytes of `response` the current step has already searched.
     searched: usize,
@@ -132,8 +133,10 @@ impl<'s> ScriptRunner<'s> {
         Ok(None)
     }
 
-    /// Decodes pending input, stopping after an interim HTTP response so that it can be searched.
-    /// Returns `false` if there was no pending input.
+    /// Decodes pending input. Returns `false` if there was none.
+    ///
+    /// Decoding pauses after an interim (1xx) HTTP response, so that the script can match that
+    /// response before it is discarded.
     fn decode_pending(&mut self) -> bool {
         if self.undecoded.is_empty() {
             return false;
@@ -265,8 +268,8 @@ fn expected_statuses(expect: &Expect) -> Option<String> {
             codes.push(format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii())));
         }
     }
-    // Require exactly two patterns per status, because the HTTP preset lists each for both HTTP/1.1
-    // and HTTP/1.0.
+    // The HTTP preset has two patterns per status, one for HTTP/1.1 and one for HTTP/1.0. Any other
+    // count means that the step expects something else.
     if codes.is_empty() || !expect.anywhere.is_empty() || expect.start.len() != 2 * codes.len() {
         return None;
     }

@@ -44,10 +44,11 @@ impl Reading {
 pub struct SteadyClock {
     /// This clock's time at monotonic time 0, in milliseconds.
     zero_ms: i64,
-    /// If the host's clock appears to be unset, this is the time that it must reach to be trusted.
+    /// The time that the host's clock must reach before it is trusted. This is `None` unless that
+    /// clock appears never to have been set.
     unset_until: Option<Wall>,
-    /// A jump of the host's clock that this clock has not followed yet: the host clock's new
-    /// [`Reading::zero_ms`], and when the jump was first seen.
+    /// A jump in the host's clock that has not been applied to this clock yet. Holds the host's
+    /// [`Reading::zero_ms`] after the jump, and the time at which the jump was first seen.
     pending_step: Option<(i64, Mono)>,
     slept_ms: u64,
     /// The latest time that [`SteadyClock::now`] has returned.
@@ -62,7 +63,8 @@ pub enum ClockChange {
     Jumped(i64),
     /// The host's clock agrees with the steady clock again.
     Back,
-    /// The steady clock was set to the host's time, which moved it by this many milliseconds.
+    /// The steady clock was set to the host's time. The value is the size of the adjustment in
+    /// milliseconds, and is negative if the clock moved back.
     Set(i64),
 }
 

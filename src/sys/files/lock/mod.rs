@@ -59,8 +59,8 @@ mod system {
     use crate::sys::clock;
 
     const LOCK: &str = "lock";
-    /// How long to wait for a competing process to finish taking the lock, that is, to bind the
-    /// lock socket after it has bound the abstract socket.
+    /// How long to wait for a competing process to finish taking the lock. Locking has two steps:
+    /// binding the abstract socket, and then binding the `lock` socket in the directory.
     const BIND_TIMEOUT: Duration = Duration::from_secs(1);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -79,8 +79,9 @@ mod system {
             return UnixDatagram::unbound()
                 .map_or(true, |socket| socket.connect(dir.join(LOCK)).is_ok());
         }
-        // Without a lock socket, compare the directory's device and inode numbers with those in the
-        // name of the abstract socket that we hold.
+        // There is no socket file, so the abstract socket is the only lock. Its name contains the
+        // device and inode numbers of the locked directory, so check that `dir` still has the same
+        // ones.
         let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
         let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
         abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)

@@ -26,8 +26,9 @@ pub fn random_secret() -> Result<[u8; SECRET_LEN]> {
     from_device(Path::new("/dev/urandom"))
 }
 
-/// Reads a secret from the random device at `path`. Falls back to the standard library's randomness
-/// if the device is missing, and on non-Unix systems, where any user could create that path.
+/// Reads a secret from the random device at `path`, or falls back to the standard library's
+/// randomness if the device is missing. Non-Unix systems always use the fallback, because any user
+/// could create a file at that path there.
 fn from_device(path: &Path) -> Result<[u8; SECRET_LEN]> {
     if cfg!(not(unix)) || !exists(path) {
         return from_threads();
@@ -42,8 +43,9 @@ fn from_device(path: &Path) -> Result<[u8; SECRET_LEN]> {
 /// Derives a secret from the OS randomness that seeds `RandomState`, the only source that the
 /// standard library exposes.
 ///
-/// Each thread gets one independent 128-bit seed, of which a hash reveals 64 bits. This function
-/// therefore combines one hash from each of 32 new threads.
+/// Each thread gets its own 128-bit seed, but the seed can only be read indirectly, through a
+/// 64-bit hash. To collect enough entropy, this function combines one hash from each of 32 new
+/// threads.
 fn from_threads() -> Result<[u8; SECRET_LEN]> {
     const THREADS: usize = 32;
     let seeds = Arc::new(Mutex::new(Vec::new()));
@@ -136,7 +138,7 @@ pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
 pub enum KeyHolder {
     /// An agent, which may hold its own keys but never a master key.
     Agent,
-    /// A manager, for its link to the named agent.
+    /// A manager, which uses the key file for its connection to the named agent.
     ManagerOf(Name),
 }
 

@@ -50,7 +50,7 @@ impl ZoneLoader {
 
 fn read_zone_file(name: &str) -> Result<Zone> {
     // Use the built-in rules if there is no time zone database. Always use them on Windows, where
-    // any user could create the database's directory.
+    // any user could plant a fake database by creating `ZONEINFO_DIR`.
     if cfg!(not(unix)) || !Path::new(ZONEINFO_DIR).is_dir() {
         return built_in_zone(name).ok_or_else(|| Error::new(format!("unknown time zone {name}")));
     }

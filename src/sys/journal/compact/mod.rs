@@ -2,13 +2,17 @@
 //! records.
 //!
 //! A result is plain if the probe started on time, succeeded at the first attempt and has no TLS
-//! details. Consecutive plain results become one summary line, so other records keep their sequence
-//! numbers. Statistics are collected over windows of up to half an hour and stored in each window's
-//! first summary lines, so a failure within a window adds little more than its own line.
+//! details. Consecutive plain results become one summary line that covers their sequence numbers,
+//! so no other record is renumbered.
 //!
-//! Only the first and last result of a summarised series keep their exact times, and readers assume
-//! that the rest were evenly spaced. A new series is therefore started after a pause in probing or
-//! after two consecutive failures, which preserves the time at which an outage ended.
+//! Statistics are collected over windows of up to half an hour. Only the first summary lines of a
+//! window hold the statistics, and the later ones just cover sequence numbers. A failure that
+//! splits a summary line in two therefore takes little extra space.
+//!
+//! The statistics describe series of results, each for one target. Only the first and last result
+//! of a series keep their exact times, and readers assume that the rest were evenly spaced. A new
+//! series is therefore started after a pause in probing. One is also started after two consecutive
+//! failures, to preserve the time at which the outage ended.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -24,8 +28,8 @@ use crate::model::{Name, Sample, Wall};
 use crate::sys::files::{self, disk};
 use crate::sys::log;
 
-/// An interval between two results counts as a pause in probing if it exceeds the average interval
-/// by this factor.
+/// An interval between two results counts as a pause in probing if it is more than this many times
+/// the average interval.
 const PAUSE_FACTOR: u64 = 3;
 /// Compaction must shrink a segment to less than this fraction of its size to be worthwhile.
 const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
@@ -37,10 +41,10 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// Those records are preserved, and no summary crosses the boundary of such a range, so each
 /// manager has either all or none of a summary's records.
 ///
-/// Each entry in a summary covers a series of successful probes of one target. Up to `singles`
-/// isolated failures per target and time window start a new entry, which takes more space but
-/// preserves the time of recovery. `singles` must be less than 16, the number of entries that
-/// readers can keep in order.
+/// Each entry in a summary covers a series of successful probes of one target. Starting a new entry
+/// after an isolated failure preserves the time of recovery, but takes more space. `singles` limits
+/// how often this is done per target and time window. It must be less than 16, the number of
+/// entries that readers can keep in order.
 pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Option<String> {
     let text = summarised(segment, under_way, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
@@ -49,9 +53,11 @@ pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Optio
     text.ok().filter(|text| (text.len() as u64) < bytes_max)
 }
 
-/// Replaces a segment file with its compacted content. If the disk is full, the file is overwritten
-/// in place and then truncated. A crash between those steps leaves the end of the old content after
-/// the new content, so no sequence number is lost.
+/// Replaces a segment file with its compacted content.
+///
+/// If the disk is full, the file is overwritten in place and then truncated. A crash between those
+/// two steps loses no sequence numbers: it only leaves the tail of the old content after the new
+/// content.
 pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
         Err(error) if error.is_disk_full() => disk::overwrite(path, text.as_bytes())
@@ -79,7 +85,8 @@ fn summarised(segment: &Segment, under_way: &[InFlight], singles: u32) -> Result
     Ok(compactor.out)
 }
 
-/// Compacts `lines` in memory, and returns the content of a segment with the header `base`.
+/// Compacts the records in `lines` into summaries, in memory. Returns them as the text of a segment
+/// file whose header is `base`.
 pub fn summary(base: &SegmentHeader, lines: &[u8], under_way: &[InFlight]) -> String {
     let mut compactor = Compactor::new(base, under_way, 0);
     for line in lines.split(|byte| *byte == b'\n') {
@@ -94,7 +101,7 @@ pub fn summary(base: &SegmentHeader, lines: &[u8], under_way: &[InFlight]) -> St
 struct Compactor<'u> {
     out: String,
     under_way: &'u [InFlight],
-    /// The last sequence number processed.
+    /// The sequence number of the previous record.
     before: u64,
     singles: u32,
     /// Targets whose last result is a failure.
@@ -109,11 +116,10 @@ struct Window {
     from: Wall,
     kept: Vec<Piece>,
     rows: Vec<(Name, Vec<(Wall, u64)>)>,
-    /// For each target, the index in `rows` at which its current series of successful results is
-    /// being collected.
+    /// Maps each target to the entry of `rows` that holds its current series of successful results.
     series_index: HashMap<Name, usize>,
-    /// For each target, the number of times that a failure has split its successful results into a
-    /// new series.
+    /// For each target, the number of times that a failure has ended a series of successful
+    /// results.
     restarts: HashMap<Name, u32>,
 }
 
@@ -143,8 +149,8 @@ impl<'u> Compactor<'u> {
         let is_in_flight = self.under_way.iter().any(|part| part.contains(span.seq));
         match Record::parse(line).map(|record| record.body) {
             Ok(Body::Result(sample)) => {
-                // Keep the first ping or DNS reply after a failure, because the manager needs it to
-                // count the earlier unanswered requests as lost packets.
+                // Don't summarise the first ping or DNS reply after a failure. The manager counts
+                // the preceding unanswered requests as lost packets only when it sees this reply.
                 let reveals_loss =
                     sample.lost_datagrams().is_some() && self.failing.contains(&sample.target);
                 self.track_failure(&sample);
@@ -165,8 +171,9 @@ impl<'u> Compactor<'u> {
         self.window.kept.push(Piece::Line(String::from_utf8_lossy(line).into_owned()));
     }
 
-    /// Tracks a target's consecutive failures, and ends its current series of summarised successes
-    /// if necessary.
+    /// Tracks whether a target is failing. A failure ends the target's current series of successes,
+    /// so that the next success starts a new summary entry. Once `singles` series have been ended
+    /// in this window, it takes two failures in a row to end another.
     fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
@@ -227,8 +234,9 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // Write each batch of statistics as a summary line with its own sequence
-                    // number. There are enough numbers, because every summarised result had one.
+                    // Write one summary line per batch of statistics, taking its sequence number
+                    // from the span of results being replaced. The numbers can't run out, because
+                    // there are no more batches than results.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;

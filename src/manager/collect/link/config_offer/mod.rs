@@ -101,7 +101,8 @@ impl Link {
         }
     }
 
-    /// Stops the link and logs the removal. `outcome` describes whether the agent is still probing.
+    /// Stops the link to an agent that was removed from the fleet, and logs the removal. `outcome`
+    /// ends the log message and says whether the agent is still probing.
     pub(super) fn end_after_leaving(&self, outcome: &str) {
         self.stop();
         let name = &self.name;
@@ -181,8 +182,9 @@ impl Link {
         current: Option<Revision>,
     ) {
         let mut inner = lock(&self.inner);
-        // Detect a rejection caused by a revision number that is already in use. This happens if a
-        // configuration that this manager sent before it restarted reaches the agent late.
+        // Check whether the agent rejected the configuration only because its revision number was
+        // already taken. This happens if this manager sent another configuration just before
+        // restarting, and that one reached the agent late.
         let was_overtaken = current.as_ref().is_some_and(|current| {
             current.owner == self.manager.identity.id
                 && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)

@@ -36,8 +36,8 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
 /// window, which shrinks to 12 KiB when acknowledgements are late.
 const UNSYNCED_MAX: usize = 8 * 1024;
-/// Minimum interval at which the manager tells its embedded agent that a remote agent has delivered
-/// records.
+/// Minimum interval between notifications to the built-in agent that data has arrived from a remote
+/// agent. The built-in agent takes them as evidence that the host's network works.
 const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 
 pub(super) struct Intake {
@@ -54,7 +54,8 @@ pub(super) struct Intake {
     sync_at: Option<Mono>,
     /// Bytes received since the last fsync.
     unsynced: usize,
-    /// Arrival times of recent keepalives and replies, for rate limiting.
+    /// Arrival times of the agent's recent keepalives and of its replies to configuration messages,
+    /// for rate limiting.
     beats: VecDeque<Mono>,
     names: NameInterner,
 }
@@ -128,7 +129,8 @@ impl Intake {
     }
 
     fn message(&mut self, message: Message) -> Result<()> {
-        // Rate-limit only keepalives and the agent's replies to configuration messages.
+        // Rate-limit control messages, such as keepalives and replies to a new configuration. `Now`
+        // and `Epoch` messages accompany probe results, so they are exempt.
         if !matches!(message, Message::Now { .. } | Message::Epoch(_)) {
             let now = clock::mono();
             self.beats.retain(|at| now.since(*at) < RATE_WINDOW);
@@ -222,8 +224,8 @@ impl Intake {
     }
 
     /// Schedules the next fsync. It is due after the `--flush` interval, or sooner if many records
-    /// are waiting. While the agent delivers a backlog, fsyncs are as frequent as possible without
-    /// taking more than a fifth of the time.
+    /// are waiting. While the agent delivers a backlog, fsyncs run as often as possible, aiming to
+    /// spend at most a fifth of the time on them.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let delay = match (inner.shown.to_fetch, self.unsynced) {
@@ -282,7 +284,8 @@ impl Intake {
             is_first
         });
         // Never mark records of the agent's current run as lost once the agent has been told where
-        // to resume sending. The agent wouldn't know, and would reuse their sequence numbers.
+        // to resume sending. The agent wouldn't learn that their sequence numbers are now taken,
+        // and would use them for new records.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
@@ -341,9 +344,9 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // Resend a rejected configuration, because the cause of the rejection may be gone. Also
-        // resend one that another manager has replaced, so that the agent's rejection reveals which
-        // manager that is.
+        // Resend our configuration if the agent rejected it, because the cause may be gone. Also
+        // resend it if another manager has replaced it with its own: the agent will reject ours,
+        // and the rejection names the other manager.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);

@@ -27,7 +27,7 @@ use crate::sys::journal::SyncJob;
 const TEST_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const TEST_WRITE_BYTES: usize = 64 * 1024;
 
-/// The records that an agent is known to hold.
+/// An inventory of the records that an agent is known to hold.
 pub(super) struct Account {
     ranges: Vec<EpochRange>,
     /// The number of the agent's records that the manager has not stored yet.
@@ -90,7 +90,8 @@ impl Store {
         lock(&self.link.inner).sessions == self.session
     }
 
-    /// Returns the time of the next test write, or `None` if the disk is working.
+    /// Returns when to next try a test write to see if the disk has recovered, or `None` if the
+    /// disk is working.
     pub fn retry_at(&self) -> Option<Mono> {
         lock(&self.trouble).as_ref().map(|(_, at)| *at)
     }
@@ -254,9 +255,11 @@ impl Store {
         Ok(())
     }
 
-    /// Compares the agent's spool with the stored history, and tells the agent where to resume
-    /// sending each run in `new`. These are the runs that the agent has just listed for the first
-    /// time or has asked about.
+    /// Compares the agent's spool with the stored history. For each run in `new`, tells the agent
+    /// from which record to resume sending.
+    ///
+    /// `new` holds the runs that the agent has just listed for the first time, and those that it
+    /// has asked about.
     pub fn compare(
         &self,
         status: &Status,
@@ -290,8 +293,9 @@ impl Store {
 }
 
 impl Inner {
-    /// Returns the union of the record ranges that the agent reports now and those that it reported
-    /// earlier. This is the fallback when a disk error prevents a comparison with the history.
+    /// Returns the record ranges that the agent reports now, merged with those that it reported
+    /// earlier. This fallback is used when a disk error prevents comparing the ranges with the
+    /// stored history.
     fn last_account(&self, status: &Status) -> Account {
         let mut held = self.state.announced_epochs.clone();
         let mut listed = status.epochs.clone();

@@ -9,15 +9,16 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of an agent's runs that the manager keeps tracking when they are missing from the
-/// agent's latest keepalive.
+/// Maximum number of runs per agent that the manager keeps tracking even though the latest
+/// keepalive doesn't list them. A keepalive omits some runs if the agent has too many to list.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
-    /// Marks records as lost if the agent once reported holding them, but has since dropped them
-    /// without delivering them.
+    /// Marks records as lost if the agent previously reported having them, but has since dropped
+    /// them without delivering them.
     ///
-    /// The run `continuing` is exempt, because the agent may still use its sequence numbers.
+    /// The run given in `continuing` is exempt, because the agent may still write records with
+    /// those sequence numbers.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -30,8 +31,8 @@ impl Store {
         let has_lost = self.with_history(|history| {
             let mut has_lost = false;
             for fork in status.forks.iter().filter(|fork| fork.after < history.cursor(fork.of)) {
-                // Truncate the old epoch's record range at the snapshot from which the agent was
-                // restored, because the agent has moved all later records to a new epoch.
+                // The agent was restored from a snapshot, and has moved the records after that
+                // snapshot to a new epoch. Stop expecting them in the old epoch.
                 for before in announced.iter_mut().filter(|before| before.epoch == fork.of) {
                     before.last = before.last.min(fork.after);
                 }
@@ -66,7 +67,8 @@ impl Store {
         Ok(Account { ranges, to_fetch })
     }
 
-    /// Sends the agent the last stored sequence number of each run in `new`.
+    /// Tells the agent where to resume each run in `new`, by sending the sequence number of the
+    /// last record that the manager has stored.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
         let announced = self.link.state().announced_epochs;
         // Mark the disk as untrusted now, and clear the flag only after the resume positions have
@@ -98,9 +100,9 @@ impl Store {
 
 /// Returns the position from which the agent should resume sending the records in `range`.
 ///
-/// The cursor also lets the agent detect that it was restored from a snapshot. For this, it
-/// identifies either a record that the agent once reported but no longer has, or a record that both
-/// sides have, along with its checksum.
+/// The cursor also names a record that lets the agent detect whether it was restored from a
+/// snapshot. If the agent no longer has a record that it once reported, the cursor names that one.
+/// Otherwise it names a record that both sides have, and includes its checksum.
 fn resume_cursor(
     history: &mut History,
     range: &EpochRange,

@@ -22,7 +22,8 @@ pub(crate) const STYLE: &str = include_str!("report.css");
 const LATE_MARK: &str = "†";
 
 impl Report {
-    /// Formats the report as HTML. `navigation` is markup that is shown above it, but not printed.
+    /// Formats the report as HTML. The `navigation` markup appears above the report on screen, and
+    /// is hidden when the page is printed.
     pub(crate) fn html(&self, navigation: &str) -> String {
         let customer = self.request.customer.as_deref();
         let period = self.period_title();

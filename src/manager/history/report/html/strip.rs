@@ -18,7 +18,8 @@ const POSITIONS_MIN: usize = 14;
 const LABELS_MAX: usize = 5;
 /// The distance from the start of one bar to the start of the next, in SVG user units.
 const PITCH: usize = 4;
-/// Minimum unobserved time that a day's uptime bar shows. The threshold hides ordinary restarts.
+/// The minimum unobserved time for a day's uptime bar to be marked as partly unobserved. Ordinary
+/// restarts stay below this threshold.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
 /// The appearance of one day's uptime bar.
@@ -90,8 +91,9 @@ pub(super) struct Calendar {
 }
 
 impl Calendar {
-    /// Creates a calendar of the days to draw. A monthly report gets the whole month. Any other
-    /// report gets its own period, without the days before the first target was added.
+    /// Creates a calendar of the days to draw. For a monthly report, it covers the whole month. For
+    /// any other report, it covers the report's period, omitting the days before the first target
+    /// was added.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
         let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();
@@ -132,7 +134,8 @@ impl Calendar {
         format!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{labels}</svg>")
     }
 
-    /// Draws a target's daily uptime bars, with one dashed SVG path for each kind of bar.
+    /// Draws a target's daily uptime bars. All bars of one kind share a single SVG path, whose dash
+    /// pattern creates the gaps between days.
     pub fn strip(&self, ledger: &Ledger) -> String {
         let mut paths = BTreeMap::<Bar, String>::new();
         let mut failed_days = 0;

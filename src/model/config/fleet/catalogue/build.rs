@@ -71,8 +71,9 @@ impl Catalogue {
         catalogue
     }
 
-    /// Applies one entry of the log of fleet changes. `at` is the time of the change. New defaults,
-    /// groups, agents and maintenance windows take effect at `from`, which may be earlier.
+    /// Applies one entry from the log of fleet changes. `at` is the time of the change. New
+    /// defaults, groups, agents and maintenance windows take effect at `from`. It equals `at`,
+    /// except that the first edit is backdated to the beginning of time.
     fn apply(&mut self, entry: &Entry, at: Wall, from: Wall) {
         match &entry.change {
             Change::Started => self.started = self.started.or(Some(at)),
@@ -147,8 +148,8 @@ impl Catalogue {
         self.targets.push(CatalogueTarget { id, label, rules, versions: vec![version] });
     }
 
-    /// If `remove --with-data` has hidden `name`, records that the name is in use again from time
-    /// `at`.
+    /// Records that `name` is in use again from time `at`. Does nothing unless the name was hidden
+    /// by `remove --with-data`.
     fn reuse_name(&mut self, name: &Name, at: Wall) {
         if let Some(reused_at) = self.forgotten_names.get_mut(name) {
             *reused_at = at.min(*reused_at);
@@ -227,8 +228,8 @@ impl Catalogue {
         }
     }
 
-    /// Computes the rules that applied to each target over time. Targets share one copy of the
-    /// rules if their own settings are equal and have never changed.
+    /// Computes the rules that applied to each target over time. Targets whose own (not inherited)
+    /// settings are identical and have never changed share one copy of the rules.
     fn derive_rules(&mut self) {
         let mut cache = RulesCache::new(&self.defaults);
         let mut shared = HashMap::new();
@@ -245,10 +246,11 @@ impl Catalogue {
     }
 }
 
-/// Returns the time from which each entry applies. The times never decrease.
+/// Returns the time at which each entry takes effect, adjusted so that the times never decrease.
 ///
-/// An entry that is dated after `now` was written before the clock was set back, and is already in
-/// effect. It gets the time of the next entry instead, or `now` if it is the last.
+/// If an entry is dated after `now`, the clock was set back after it was written, so it is already
+/// in effect. It takes the time of the next entry that isn't in the future, or `now` if there is
+/// none.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;
@@ -286,8 +288,8 @@ impl OwnSettings {
     }
 }
 
-/// A cache of the rules that a target's own settings yield under each version of the fleet's
-/// defaults.
+/// Caches the rules that result from combining a target's own settings with each version of the
+/// fleet's defaults.
 struct RulesCache<'c> {
     defaults: &'c [(Wall, Settings)],
     by_settings: HashMap<OwnSettings, Dated<Arc<Rules>>>,
@@ -300,7 +302,8 @@ impl<'c> RulesCache<'c> {
         RulesCache { defaults, by_settings: HashMap::new(), interned: HashMap::new() }
     }
 
-    /// Returns the history of the rules for a target whose own settings have always been `own`.
+    /// Returns the rules that a target with the fixed settings `own` has under each version of the
+    /// fleet's defaults, along with the time at which that version took effect.
     fn dated(&mut self, own: OwnSettings) -> &Dated<Arc<Rules>> {
         self.by_settings.entry(own).or_insert_with(|| {
             let mut dated = Vec::new();

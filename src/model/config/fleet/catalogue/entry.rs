@@ -83,7 +83,7 @@ pub(super) enum Change {
     ForgottenTarget(TargetId),
     /// All data recorded so far for targets in this group was hidden by `remove --with-data`.
     ForgottenGroup(Name),
-    /// The name of an agent, group or receiver was hidden by `remove --with-data`.
+    /// `remove --with-data` hid the name of an agent, group or receiver.
     ForgottenName(Name),
 }
 

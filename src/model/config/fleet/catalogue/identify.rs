@@ -1,12 +1,13 @@
-//! Decides which targets of a fleet are already in the catalogue (the log of fleet changes), and
-//! which groups were renamed.
+//! Decides which targets of a fleet are already in the catalogue (the history of the fleet's
+//! configuration), and which groups were renamed.
 //!
-//! A target in the fleet is matched to a known target by the first of these rules that applies:
+//! After an edit to the fleet, each target is matched to a known target by the first of these rules
+//! that applies:
 //!
-//! 1. The edit added a `was` key (a previous name) that names the known target.
-//! 2. The known target had the same name in the previous fleet.
-//! 3. The edit added only this target at an address and removed only the known target from it, and
-//!    both have the same first agent and the same check.
+//! 1. The edit gave the target a `was` key (a previous name) that names the known target.
+//! 2. The known target had the same name before the edit.
+//! 3. The edit replaced the known target with one that has the same address, first agent and check,
+//!    and added or removed no other target with that address and first agent.
 //! 4. The known target was removed earlier, and had the same name, address, group and first agent.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -77,16 +78,16 @@ impl Catalogue {
         identities
     }
 
-    /// Returns the previous target names that this edit has newly declared with `was` keys, keyed
-    /// by target index.
+    /// Returns the renames that this edit of the fleet declares with new `was` keys, as a map from
+    /// target index to previous name.
     fn new_declarations<'f>(
         &self,
         fleet: &'f Fleet,
         names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
-        // Collect the `was` values (previous names) of targets that are leaving the fleet, in order
-        // to ignore them. A target that is renamed again may still carry the `was` from its first
-        // rename.
+        // Collect the `was` values (previous names) of targets whose current names are no longer in
+        // the fleet. These values are not new declarations: a target that is renamed a second time
+        // may still carry the `was` from its first rename.
         let leaving =
             self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
         let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
@@ -97,8 +98,9 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // If two targets swap their names back, their `was` keys (previous names) don't change,
-            // so detect the swap by comparing what they probe.
+            // When two targets that swapped names swap them back, each one's `was` key (its
+            // previous name) is the same as after the first swap. Detect this case by comparing
+            // what the targets probe.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -153,8 +155,8 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            // Skip a target whose `was` key holds its own name, which is how users declare that it
-            // was not renamed.
+            // Skip a target whose `was` key is set to its current name. Users do this to declare
+            // that the target was not renamed.
             let is_undecided =
                 identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
@@ -196,7 +198,8 @@ impl Catalogue {
     fn is_readded(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
         let last = known.latest();
         let (address, first_agent) = self.last_location(known);
-        // Don't compare agents if the target was removed before the catalogue began to record them.
+        // The target's agents are unknown if it was removed before the catalogue began to record
+        // agents. In that case, skip comparing them.
         let has_unknown_agents = last.span.until <= self.started();
         *address == target.address
             && last.group == target.group
@@ -255,7 +258,8 @@ fn declared_name(known: &CatalogueTarget) -> Option<&Name> {
 pub(super) struct GroupChange<'a> {
     pub from: &'a Name,
     pub to: Option<&'a Name>,
-    /// Whether the target kept its address and, as far as is known, one of its agents.
+    /// Whether the target kept its address and at least one of its agents. If the agents are
+    /// unknown, only the address is compared.
     pub is_at_same_site: bool,
 }
 

@@ -25,8 +25,9 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Epoch, Name, Wall};
 
-/// How long an offline agent is assumed to keep probing an old target whose name has been given to
-/// a new one. During this time, the address in the agent's records is needed to tell the two apart.
+/// How long an offline agent is assumed to keep probing a target after the target's name has been
+/// reused for a new one. During this time, the name in a record is ambiguous, so the address is
+/// needed to tell the two targets apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The names that one machine has had in the fleet, each with the period in which it applied.
@@ -45,8 +46,8 @@ impl AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
         for (reconnected, name) in former {
-            // An agent's old name stops applying as soon as it is removed from the fleet, even if
-            // the agent reconnects under its new name only later.
+            // The old name ends when it is removed from the fleet, even if the agent takes longer
+            // to reconnect under its new name.
             let presence = catalogue
                 .presence(&name)
                 .map(|(span, _)| span)
@@ -92,8 +93,8 @@ enum Outcome {
     Unassigned,
 }
 
-/// The address and start time of a target that an agent is probing, as given by the agent's `began`
-/// records.
+/// The address of a target that an agent is probing, and when the agent was given that target. Both
+/// come from the agent's `began` records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
@@ -111,7 +112,7 @@ type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 struct Slot {
     name: Name,
     probing: Probing,
-    /// Whether `probing` may be outdated, because records were lost after it was determined.
+    /// Whether `probing` may be outdated because some of the agent's later records were lost.
     is_doubtful: bool,
     /// The lookup result for records that are older than every entry in `later`.
     first: Outcome,
@@ -125,26 +126,29 @@ impl Slot {
     }
 }
 
-/// Finds the target of each record from one agent. The records must be passed to
+/// Determines which target each of an agent's records belongs to. The records must be passed to
 /// [`Matcher::observe`] in order.
 ///
-/// Memory is only used for the target names that the catalogue has assigned to the agent.
+/// Only target names that the catalogue has assigned to the agent are cached, so unknown names use
+/// no memory.
 #[derive(Debug, Default)]
 pub(crate) struct Matcher {
     catalogue: Arc<Catalogue>,
     agent: AgentNames,
     slots: Vec<Slot>,
     slot_indexes: ByName<usize>,
-    /// The index of the cache entry for the latest record's target name, kept to avoid a second
-    /// lookup.
+    /// The index in `slots` of the latest record's target. It is cached so that the target's name
+    /// is looked up only once.
     latest_slot: usize,
     /// The agent run (`Epoch`) and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// If the latest record is a `began` record, its time and the cache entry that it replaced. The
-    /// old entry is still needed for summarised results from before that time.
+    /// If the latest record is a `began` record, this holds the record's time and the target's
+    /// previous cache entry. That entry is still needed to match summarised results from before
+    /// that time.
     replaced: Option<(Wall, Slot)>,
-    /// Whether the latest record is a summary. A summary can precede the `began` record of a target
-    /// whose results it contains.
+    /// Whether the latest record is a summary. Summaries need special handling, because one can
+    /// include a target's results even though the target's `began` record comes later in the
+    /// journal.
     is_in_summary: bool,
 }
 
@@ -164,7 +168,8 @@ impl Matcher {
         &self.agent
     }
 
-    /// Returns whether `record` directly follows the latest one, without any loss of records.
+    /// Returns whether `record` directly follows the previous record, with no records lost in
+    /// between.
     pub fn continues(&self, epoch: Epoch, record: &Record) -> bool {
         let expected = self.position.map(|(epoch, seq)| (epoch, seq.saturating_add(1)));
         let is_gap = record.body.gap_reason().is_some_and(|why| why != GapReason::Summarised);
@@ -191,9 +196,10 @@ impl Matcher {
 
     /// Processes the next record. `at` is the record's time on the manager's clock.
     ///
-    /// The caller may have started reading after the `began` record that gives a target's address.
-    /// If that record could affect which target is matched, `recall` is asked to find it. Otherwise
-    /// the address is inferred from the time.
+    /// A target's address comes from its `began` record, which the caller may have missed by
+    /// starting to read later. If the address is needed to tell which target is meant, `recall` is
+    /// called to find that record. Otherwise, the address is taken from the target's configuration
+    /// at around `at`.
     pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
         if !self.continues(epoch, record) {
             for slot in &mut self.slots {
@@ -268,8 +274,9 @@ impl Matcher {
         latest.or_else(|| Some(&self.slots[*self.slot_indexes.get(name)?]))
     }
 
-    /// Ensures that the target name `name` has an up-to-date cache entry, looking up or inferring
-    /// the target's address if necessary.
+    /// Ensures that the cache has an up-to-date entry (`Slot`) for the target name `name`. Building
+    /// an entry requires the target's address, which is inferred from the catalogue, or looked up
+    /// with `recall` if the catalogue is ambiguous.
     fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
         if let Some(&index) = self.slot_indexes.get(name) {
             self.latest_slot = index;
@@ -289,8 +296,9 @@ impl Matcher {
         self.store(slot);
     }
 
-    /// Records which address the agent probes under the target name `name`. `since` is when probing
-    /// began, or `None` if the record doesn't mark a new start.
+    /// Records the address that the agent probes for the target called `name`. `since` is when it
+    /// began probing. If `since` is `None` and the address is unchanged, the previous start time is
+    /// kept.
     fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
         let known = self.slot(name).filter(|slot| slot.probing.address == *address);
         let since = since.or(known.and_then(|slot| slot.probing.since));
@@ -345,8 +353,8 @@ struct Assignment<'c> {
 }
 
 impl Assignment<'_> {
-    /// Returns the target of a record from time `at`, or `Forgotten` if the data from that time was
-    /// removed.
+    /// Returns the target that a record with timestamp `at` belongs to, or `Forgotten` if the
+    /// target's data from that time was removed.
     fn outcome(&self, at: Wall) -> Outcome {
         if self.version.is_forgotten || self.target.version_at(at).is_forgotten {
             return Outcome::Forgotten;
@@ -372,8 +380,8 @@ impl<'m> Assignments<'m> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
-    /// Returns whether a result at time `at` might belong to a period of assignment other than
-    /// `nearest`, in which case its address is needed to decide.
+    /// Returns whether a result at time `at` might belong to an assignment other than `nearest`. If
+    /// so, the caller needs the probed address to tell which one.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
@@ -383,11 +391,11 @@ impl<'m> Assignments<'m> {
         may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
     }
 
-    /// Builds a table from record time to target for the target name `name`, so that matching a
-    /// record takes only one lookup.
+    /// Precomputes which target a record with this `name` belongs to, for each period of time.
+    /// Matching a record then takes only one lookup.
     fn slot(&self, name: &Name, probing: Probing) -> Slot {
-        // Collect the periods of all assignments and target configurations, because the target that
-        // a record belongs to can change only at their boundaries.
+        // Collect the periods of all assignments and target configurations. The mapping from record
+        // time to target can only change where one of these periods starts or ends.
         let mut spans = Vec::new();
         for (position, assignment) in self.all.iter().enumerate() {
             spans.push(assignment.span);
@@ -445,11 +453,10 @@ impl<'m> Assignments<'m> {
         }
     }
 
-    /// Finds the target of a record that is older than the catalogue, among the targets with that
-    /// name that were migrated from an older release.
+    /// Finds the target for a record that predates the catalogue. The candidates are the targets
+    /// that have the record's target name and were migrated from an older release.
     ///
-    /// Addresses from that time may be unknown, so the address is only used to choose between
-    /// several targets.
+    /// Their addresses at that time may be unknown, so the address only serves as a tie-breaker.
     fn migrated_outcome(&self, probing: &Probing, at: Wall) -> Option<Outcome> {
         let catalogue = &self.matcher.catalogue;
         if !catalogue.predates(at) {

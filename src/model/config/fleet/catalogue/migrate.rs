@@ -1,9 +1,10 @@
 //! Converts the `fleet.edits` file of earlier releases into catalogue entries.
 //!
-//! Each line of that file holds the values that were replaced by one edit, in the syntax of the
-//! fleet file. The conversion therefore starts from the fleet that the file belongs to and undoes
-//! the edits, newest first. The file records neither additions nor assignments, and it doesn't
-//! distinguish a changed target from one that was removed and added again.
+//! Each line of that file holds the old values that one edit replaced, in the syntax of the fleet
+//! file. The conversion therefore starts from the fleet as it was after the last edit, and undoes
+//! the edits, newest first. The file doesn't record when targets were added or which agents they
+//! were assigned to. It also doesn't distinguish a changed target from one that was removed and
+//! added again.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -22,14 +23,15 @@ use crate::model::config::{
 use crate::model::maintenance::Maintenance;
 use crate::model::{Name, Wall};
 
-/// One line of `fleet.edits`: the values that applied until an edit.
+/// One line of `fleet.edits`. It holds the old values that one edit replaced.
 #[derive(Debug, Clone, PartialEq, Default)]
 struct Edit {
     until: Wall,
     defaults: Option<Defaults>,
     /// The targets that the edit changed or removed.
     targets: Vec<FleetTarget>,
-    /// The agents whose `anchors` setting the edit changed.
+    /// The previous settings of the agents whose `anchors` the edit changed. Anchors are the
+    /// targets that an agent uses to tell whether its uplink is down.
     agents: Vec<FleetAgent>,
     maintenance: Option<Vec<Maintenance>>,
     renamed: Vec<Rename>,
@@ -62,11 +64,11 @@ impl Entry for Rename {
 }
 
 impl Catalogue {
-    /// Creates a catalogue from the contents of `fleet.edits`, which may be empty, and the `fleet`
-    /// that resulted from those edits. Damaged lines are skipped.
+    /// Creates a catalogue from the legacy file `fleet.edits`. `text` is the file's contents, which
+    /// may be empty, and `fleet` is the result of those edits. Damaged lines are skipped.
     ///
-    /// The next call to [`Catalogue::updated`] completes the migration. `load_zone` must fill in the
-    /// rules of a window's time zone.
+    /// The next call to [`Catalogue::updated`] completes the migration. `load_zone` must load the
+    /// time zone rules for the maintenance window that it is given.
     pub(crate) fn migrate(
         text: &str,
         fleet: &Fleet,
@@ -158,7 +160,8 @@ impl<'f> FleetState<'f> {
         state
     }
 
-    /// Creates a target called `name` whose settings are not known yet, and returns its ID.
+    /// Creates a target with no settings yet, makes it the current holder of `name`, and returns
+    /// its ID.
     fn add_holder(&mut self, name: &Name, stamp: Wall) -> TargetId {
         let id = TargetId::derive(name, stamp);
         self.holders.insert(name.clone(), self.targets.len());
@@ -233,8 +236,8 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // If another target now has the renamed target's old name, treat that other target as
-            // not existing before this edit.
+            // If another target has taken over the old name, assume that this edit created that
+            // target, because two targets can't have had the name at once.
             if let Some(successor) = self.holders.remove(was) {
                 after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
@@ -254,8 +257,8 @@ impl<'f> FleetState<'f> {
         }
     }
 
-    /// Returns the old and new names of the groups that `edit` renamed. `after` holds the states
-    /// that the edit gave to its targets.
+    /// Returns the old and new names of the groups that `edit` renamed. `after` holds the state of
+    /// each affected target after the edit.
     fn renamed_groups(
         &self,
         after: &BTreeMap<usize, TargetState>,

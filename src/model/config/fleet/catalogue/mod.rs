@@ -56,15 +56,16 @@ pub struct Catalogue {
     /// The time since which the catalogue has recorded which agents probe each target. Earlier
     /// entries were migrated from an older release.
     started: Option<Wall>,
-    /// The period in which the computed dates of the entries remain valid. They must be recomputed
-    /// when the current time falls outside it.
+    /// The range of system clock readings for which the times computed for the entries are valid.
+    /// These times depend on which entries appear to be in the future, so they must be recomputed
+    /// when the clock leaves this range.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
     /// The index in `targets` for each ID. Merged targets share an index.
     by_id: HashMap<TargetId, usize>,
-    /// Maps each name to the indexes of all targets that have ever had it, either as their name or
-    /// as their unique label.
+    /// Maps each name to the indexes of all targets that have ever had it. The keys also include
+    /// each target's `label`, which is its name with a suffix if one is needed to make it unique.
     by_name: ByName<Vec<usize>>,
     defaults: Dated<Settings>,
     /// The agents of each group.
@@ -73,8 +74,9 @@ pub struct Catalogue {
     agents: BTreeMap<Name, Dated<Option<Membership>>>,
     /// All maintenance windows, by number.
     windows: BTreeMap<u64, ListedWindow>,
-    /// The names of agents, groups and receivers that `remove --with-data` has hidden, each with
-    /// the time at which the name came into use again.
+    /// The names of agents, groups and receivers that were removed with `remove --with-data`. Each
+    /// maps to the time at which the name was first reused, or to `NEVER`. Data under that name
+    /// from before that time is hidden.
     forgotten_names: HashMap<Name, Wall>,
 }
 
@@ -124,8 +126,8 @@ impl Catalogue {
         at < self.started()
     }
 
-    /// Returns whether `target` was already in the fleet when the catalogue was created from an
-    /// older release's data. Such a target is assumed to have existed before then.
+    /// Returns whether `target` was already in the fleet when the catalogue was created during an
+    /// upgrade from an older release. Such a target is assumed to predate the catalogue.
     pub(crate) fn was_migrated(&self, target: &CatalogueTarget) -> bool {
         self.predates(target.added())
             && self.started.is_none_or(|at| target.lifetime().contains(at))
@@ -170,14 +172,14 @@ impl Catalogue {
         self.get(name).filter(|target| target.is_listed())
     }
 
-    /// Iterates over the targets that have ever been called `name`, including one that was given
-    /// `name` to make it unique in the catalogue.
+    /// Iterates over the targets that have ever been called `name`. This includes a target whose
+    /// label (its name plus any suffix needed to make it unique) is `name`.
     fn named(&self, name: &Name) -> impl Iterator<Item = &CatalogueTarget> + use<'_> {
         self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
     }
 
-    /// Returns the target that most recently received the name `name`, ignoring edits after the
-    /// timestamp `stamp`.
+    /// Returns the last target to have been given `name`, considering only edits up to and
+    /// including `stamp`.
     pub(crate) fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
         let versions = self.versions_named(name).filter(|(_, version)| version.stamp <= stamp);
         let latest = versions.max_by_key(|(_, version)| (version.stamp, version.span.until));
@@ -215,8 +217,8 @@ impl Catalogue {
         latest.is_some_and(|(_, version)| version.is_forgotten)
     }
 
-    /// Redacts from `text` every name that `remove --with-data` has hidden. `at` is when the text
-    /// was written.
+    /// Redacts from `text` the names of everything that was removed with `remove --with-data`.
+    /// Names can be reused, so `at` gives the time when the text was written.
     pub(crate) fn redact(&self, text: &str, at: Wall) -> String {
         replace_words(text, |word| {
             let name = word.parse().ok()?;
@@ -292,8 +294,8 @@ impl Catalogue {
         Spans::new(spans).without(&target.forgotten())
     }
 
-    /// Returns the periods in which a target was assigned to `agent` while it had the configuration
-    /// `version`.
+    /// Returns the periods in which this `version` of a target's configuration was in effect and
+    /// the target was assigned to `agent`.
     fn assigned_in(&self, version: &Version, agent: &AgentNames) -> Vec<Span> {
         let recorded = Span { from: self.started(), until: NEVER };
         let mut spans = Vec::new();
@@ -314,8 +316,8 @@ impl Catalogue {
         spans
     }
 
-    /// Calls `visit` for each period in which a target had the configuration `version` and an
-    /// unchanged list of agents. A list of `None` means all agents.
+    /// Splits the lifetime of a target's configuration `version` wherever the target's list of
+    /// agents changed, and calls `visit` with each period and its list. `None` means all agents.
     fn visit_agents<'c>(
         &'c self,
         version: &'c Version,

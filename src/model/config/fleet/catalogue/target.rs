@@ -9,7 +9,7 @@ use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::stats::Spans;
 use crate::model::{Name, Rules, Versioned, Wall, Want};
 
-/// The configuration of a target between two edits.
+/// A target's configuration, from the edit that introduced it until the next edit that changed it.
 #[derive(Debug, Clone)]
 pub(super) struct Version {
     /// The period in which the target had this configuration.
@@ -68,8 +68,8 @@ impl CatalogueTarget {
         self.versions.iter().all(|version| version.is_forgotten)
     }
 
-    /// Returns when the target was first added. For a target migrated from an older release, this
-    /// is a lower bound.
+    /// Returns when the target was first added. Older releases didn't record this, so a target
+    /// migrated from one may have been added later than the returned time.
     pub fn added(&self) -> Wall {
         self.versions[0].span.from
     }
@@ -95,8 +95,8 @@ impl CatalogueTarget {
         self.versions.iter().filter(|version| !version.is_forgotten)
     }
 
-    /// Returns the target's latest configuration that `remove --with-data` has not hidden. If all
-    /// are hidden, returns the latest one.
+    /// Returns the target's latest configuration, skipping those hidden by `remove --with-data`. If
+    /// all are hidden, returns the latest one anyway.
     fn last_remembered(&self) -> &Version {
         self.remembered().next_back().unwrap_or(self.latest())
     }
@@ -160,8 +160,9 @@ impl CatalogueTarget {
         periods
     }
 
-    /// Appends a new configuration, which ends the current one. If the target joins a group for the
-    /// first time, its earlier history is attributed to that group too.
+    /// Appends a new version of the target's configuration, and ends the current version. If the
+    /// target has never been in a group and now joins one, its earlier history is attributed to
+    /// that group too.
     pub(super) fn push(&mut self, version: Version) {
         if let Some(last) = self.versions.last_mut() {
             last.span.until = last.span.until.min(version.span.from);

@@ -66,8 +66,8 @@ impl Catalogue {
         if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
     }
 
-    /// Returns whether the system clock was behind when the latest edit was made, and has since
-    /// caught up. This shows as a latest edit that is dated before an earlier one.
+    /// Returns whether the latest edit was made while the system clock was behind, and the clock
+    /// has since caught up. Such an edit has an earlier date than one of the edits before it.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
@@ -76,9 +76,9 @@ impl Catalogue {
     /// Returns the catalogue with `changes` appended as one edit.
     fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
-        // Redate the latest entries to `now` if they appear older than earlier ones. A host without
-        // a real-time clock may have written them before its clock was set, and the wrong dates
-        // would cause results to be discarded.
+        // If the last entries are dated before an entry that precedes them, change their dates to
+        // `now`. A host without a real-time clock may have written them before its clock was set,
+        // and the wrong dates would cause results to be discarded.
         let clocks = entries.iter().map(|entry| entry.clock);
         let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
         for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
@@ -197,8 +197,10 @@ impl Catalogue {
         diff_windows(current, &fleet.maintenance, next, changes);
     }
 
-    /// Returns a copy of the catalogue that hides the data of the groups and removed targets that
-    /// `patterns` select. The copy also hides the agents, groups and receivers in `names`.
+    /// Returns a copy of the catalogue in which the following are marked as forgotten, and
+    /// therefore hidden:
+    /// - the data of the groups and removed targets that `patterns` select
+    /// - the names of those groups, and the agent, group and receiver names in `names`
     pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
@@ -246,9 +248,10 @@ impl Catalogue {
         Some(Catalogue::build(entries, now))
     }
 
-    /// Returns a copy of the catalogue in which the current evaluation settings apply to all of the
-    /// past, so that users can test them against old results. This covers rules, dependencies,
-    /// agents' `anchors` and maintenance windows.
+    /// Returns a copy of the catalogue in which the current evaluation settings apply
+    /// retroactively, so that users can test them against old results. These settings are the
+    /// rules, dependencies, maintenance windows and each agent's `anchors` (the targets that test
+    /// its uplink).
     pub(crate) fn with_current_rules(&self) -> Catalogue {
         let mut catalogue = self.clone();
         for target in &mut catalogue.targets {
@@ -273,8 +276,8 @@ impl Catalogue {
     }
 }
 
-/// Returns the item that a change describes, and whether that item exists after the change. Returns
-/// `None` for a change that is never superseded.
+/// Returns the item (such as a target, group or agent) that a change applies to, and whether that
+/// item exists afterwards. Returns `None` for changes that a later change can never make obsolete.
 fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     Some(match change {
         Change::Target(id, _) => (Subject::Target(*id), true),

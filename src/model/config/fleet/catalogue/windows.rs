@@ -1,8 +1,9 @@
 //! The maintenance windows in the catalogue, and the periods in which they applied to a target.
 //!
 //! A window applies while it is in the fleet file, to the targets that its patterns match at the
-//! time. A one-off window states its own dates, so it also applies to the time before it was
-//! entered, unless a later edit corrected it.
+//! time. A one-off window has explicit dates, so it also applies retroactively if it was added
+//! late. The exception is a window that was later corrected, that is, replaced by an overlapping
+//! one with the same patterns.
 
 use std::collections::BTreeMap;
 use std::iter::successors;
@@ -102,8 +103,8 @@ impl Occurrences<'_> {
     }
 }
 
-/// Appends a maintenance period. If the period continues the previous one, and was split from it
-/// only by an edit of the target, the two are merged.
+/// Appends a maintenance period, or extends the previous one if the two are adjacent parts of the
+/// same period. Such parts arise when the target is edited during maintenance.
 fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) {
     match periods.last_mut() {
         Some(last)
@@ -116,8 +117,8 @@ fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) 
     }
 }
 
-/// Returns the portion of `era` during which a maintenance window covers the target. `era` is the
-/// period in which `target` had the configuration `version`.
+/// Returns the part of `era` during which the target matches the patterns of the maintenance window
+/// `known`. `era` is the period in which `target` had the configuration `version`.
 fn covered_part(
     known: &ListedWindow,
     target: &CatalogueTarget,
@@ -142,8 +143,8 @@ fn covered_part(
 /// Returns whether a maintenance window that was added retroactively, at time `entered`, covers an
 /// earlier version of a target.
 ///
-/// The window's patterns refer to the names in use when the window was added. A group pattern
-/// covers only the time that the target spent in the group.
+/// Patterns are matched against the names in use at `entered`, not the names that `version` had. A
+/// group pattern covers only the time that the target spent in the group.
 fn matches_afterwards(
     patterns: &[Pattern],
     target: &CatalogueTarget,
@@ -158,8 +159,8 @@ fn matches_afterwards(
             let group = grouped.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
-        // Only a wildcard can match a removed target, because an exact name refers to whichever
-        // target has that name now.
+        // A target that was removed before the window was added can only match a wildcard. An exact
+        // name refers to the target that had the name when the window was added.
         pattern.matches(named.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })

@@ -29,7 +29,7 @@ struct Batch {
     /// The journal position (epoch and sequence number) of the batch's last record.
     epoch: Epoch,
     seq: u64,
-    /// The time at which the start of the batch was sent.
+    /// When the batch's first bytes were sent.
     at: Mono,
     /// The total number of bytes sent in the session, up to the end of the batch.
     sent: u64,
@@ -46,8 +46,9 @@ pub struct SendWindow {
     /// The number of sent bytes that are known to have arrived.
     arrived: u64,
     batches: VecDeque<Batch>,
-    /// The pending window probe, which is a request that tests a stalled connection. Holds the time
-    /// of the request and the last batch sent before it.
+    /// The pending window probe: a request that is sent when acknowledgements stall, to check
+    /// whether data still reaches the peer. Holds the time of the request and the last batch sent
+    /// before it.
     probe: Option<(Mono, Batch)>,
 }
 
@@ -87,8 +88,9 @@ impl SendWindow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`]. No pending
-    /// acknowledgement covers these bytes, because they follow the last record.
+    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`]. Only records
+    /// are acknowledged, and these bytes were sent after the last record, so no pending
+    /// acknowledgement covers them.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
     }
@@ -157,8 +159,9 @@ impl SendWindow {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };
-        // A prompt answer shows that the network did not cause the missing acknowledgements, so
-        // don't shrink the send window.
+        // `acknowledge` shrinks the send window if the data has waited a long time. Undo its
+        // adjustment if the probe was answered promptly, because the network is then not the reason
+        // that acknowledgements were missing.
         let window = self.window;
         self.acknowledge(batch.epoch, batch.seq, now);
         if now.since(sent_at) <= PROMPT_ACK {

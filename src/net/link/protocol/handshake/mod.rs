@@ -172,8 +172,8 @@ impl Secrets {
             capabilities: (hello.role == Role::Agent).then(Capabilities::default),
             addr: if hello.role == Role::Agent { self.own_addr } else { None },
             public: identity.public(),
-            // `Opening::agree` has already rejected an invalid public key, so the default is never
-            // used.
+            // `shared` is `None` only if the peer's public key is invalid. `Opening::agree` has
+            // already rejected such a key, so the default is never used.
             proof: self.proof(shared.unwrap_or_default(), self.opening.side),
         };
         Message::Hello(introduction).line()

@@ -19,7 +19,8 @@ enum HttpPart {
     #[default]
     Other,
     Head,
-    /// An interim response has ended. It is discarded when the next response starts.
+    /// The point just after an interim (1xx) response. That response is discarded when the next one
+    /// starts.
     AfterInterim,
     /// A body, with the number of bytes remaining.
     Body(u64),
@@ -39,10 +40,10 @@ pub(super) struct ResponseDecoder {
     /// For each unanswered request, whether its response has no body.
     pending_requests: VecDeque<bool>,
     part: HttpPart,
-    /// The current header line. Between chunks, it instead holds the line break and chunk size that
-    /// have been held back from the output.
+    /// The header line being read. Between chunks, it instead buffers the line break and the next
+    /// chunk's size, which are withheld from the output.
     line: Vec<u8>,
-    /// The number of bytes received so far of the current response's status line and headers.
+    /// How many bytes of the current response's status line and headers have been received so far.
     head_len: usize,
     status: Option<u16>,
     length: Option<u64>,
@@ -56,8 +57,9 @@ impl ResponseDecoder {
     /// Records bytes sent to the server, which may start a new request.
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
-            // Data that isn't a new request may be the body that a `100 Continue` asked for, so
-            // mark any interim response as outdated.
+            // These bytes don't start a request, but they may be the body that a `100 Continue`
+            // asked for. If the current response is an interim (1xx) one, it predates them and
+            // can't be the reply.
             self.is_stale |= self.is_interim();
             return;
         };
@@ -83,8 +85,8 @@ impl ResponseDecoder {
     /// Removes an interim (1xx) response from the end of `output`, unless the script has consumed
     /// part of it.
     ///
-    /// Call this only after more data has arrived. Until then, the interim response is all that an
-    /// error message can quote.
+    /// Call this only after more data has arrived. If the server sends nothing else, the error
+    /// message needs to quote the interim response.
     pub fn skip_interim(&mut self, output: &mut Vec<u8>) {
         if self.part == HttpPart::AfterInterim {
             output.truncate(output.len().checked_sub(self.head_len).unwrap_or(output.len()));
@@ -111,7 +113,8 @@ impl ResponseDecoder {
         matches!(self.part, HttpPart::Size | HttpPart::ChunkEnd)
     }
 
-    /// Returns whether the status is 1xx, except for 101, which is final (RFC 9110, section 15.2).
+    /// Returns whether this is an interim response, meaning any 1xx status other than 101 (RFC
+    /// 9110, section 15.2). Status 101 is treated as final.
     fn is_interim(&self) -> bool {
         self.status.is_some_and(|status| status / 100 == 1 && status != 101)
     }
@@ -201,7 +204,8 @@ impl ResponseDecoder {
             self.parse_header();
             self.line.clear();
         }
-        // Truncate before pushing, so that the end of an overlong line is still detected.
+        // Truncate before pushing, so that the newest byte is always kept. Otherwise the line feed
+        // that ends an overlong line would be missed.
         self.line.truncate(LINE_BYTES_MAX);
         self.line.push(byte);
         if self.status.is_none() {
