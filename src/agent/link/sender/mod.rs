@@ -104,7 +104,8 @@ impl Sender {
             self.reported_path = path;
             self.reported_stale = has_stale;
             self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
-            let status = Status { compare, ..agent.status(self.session.serial) };
+            let mut status = Status { compare, ..agent.status(self.session.serial) };
+            self.session.omit_compared_runs(&mut status);
             self.announced.extend(status.epochs.iter().map(|r| r.epoch));
             push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
         }

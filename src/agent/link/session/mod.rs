@@ -259,6 +259,24 @@ impl Session {
         Ok(())
     }
 
+    /// Shortens a status that carries a checksum request, by omitting the other earlier runs that are
+    /// still being compared with the manager's records.
+    ///
+    /// A power cut can bring back hundreds of deleted runs, and each needs several requests. If every
+    /// request listed all of those runs, the requests would occupy a slow link for minutes.
+    pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
+        let (Some(request), Some(current)) = (&status.compare, status.epochs.last()) else {
+            return;
+        };
+        let needed = [request.epoch, current.epoch];
+        let listed = status.epochs.len();
+        let searches = &lock(&self.shared).searches;
+        let is_listed = |epoch: &Epoch| needed.contains(epoch) || !searches.contains_key(epoch);
+        status.epochs.retain(|range| is_listed(&range.epoch));
+        status.forks.retain(|fork| is_listed(&fork.epoch));
+        status.more |= status.epochs.len() < listed;
+    }
+
     /// Returns the epoch under which this manager receives new records.
     pub(crate) fn epoch(&self) -> Epoch {
         let current = self.agent.parts(self.serial).pop();

@@ -235,19 +235,48 @@ fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
     assert_eq!((known.epoch, known.last), (Some(epoch), last));
 }
 
-/// Adds earlier runs of one record each to the spool. Each run's number is also its epoch.
-fn write_earlier_runs(runs: Range<u64>) {
+/// Adds earlier runs of `records` records each to the spool. Each run's number is also its epoch.
+fn write_earlier_runs(runs: Range<u64>, records: u64) {
     let id = connected_agent().0.hello().id;
     for run in runs {
         let epoch = Epoch(run);
         let base = SegmentHeader::new(id, epoch, run);
         let mut spool = Appender::new(Path::new("/a/spool"), base, 1 << 20);
-        let mut line = String::new();
-        let record = Record { seq: 1, at: Wall(0), body: Body::Start { version: "1".into() } };
-        record.write(&mut line);
-        spool.add(&line, record.span(), None);
+        for seq in 1..=records {
+            let mut line = String::new();
+            let record = Record { seq, at: Wall(0), body: Body::Start { version: "1".into() } };
+            record.write(&mut line);
+            spool.add(&line, record.span(), None);
+        }
         spool.write().unwrap();
         spool.sync().unwrap();
+    }
+}
+
+#[test]
+fn a_checksum_request_does_not_list_the_other_runs_that_are_being_compared() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    write_earlier_runs(2..122, 7);
+    let (agent, mut session) = connected_agent();
+    let differing = (2..121).map(|run| Cursor {
+        epoch: Epoch(run),
+        seq: 7,
+        record: Some(7),
+        c: Some("00000000".to_string()),
+    });
+    let message = Message::Resume(differing.collect()).line();
+    session.receive(message.as_bytes().trim_ascii_end()).unwrap();
+
+    // Run 121 is not being compared, so it must still be listed.
+    for run in 2..121 {
+        let output = session.next_output();
+        let keepalive = output.split(|byte| *byte == b'\n').next().unwrap();
+        let Ok(Message::Beat { status: Some(status), .. }) = Message::parse(keepalive) else {
+            panic!("no request for run {run}");
+        };
+        let listed: Vec<Epoch> = status.epochs.iter().map(|range| range.epoch).collect();
+        assert_eq!(listed[listed.len() - 3..], [Epoch(run), Epoch(121), agent.epoch()]);
+        assert!(listed.len() <= 4 && status.more, "{listed:?}");
     }
 }
 
@@ -255,7 +284,7 @@ fn write_earlier_runs(runs: Range<u64>) {
 fn gaps_for_many_runs_that_have_reappeared_do_not_lock_a_manager_out() {
     let (_time, _disk) = (time::start(1), disk::start());
     let runs = 2..152;
-    write_earlier_runs(runs.clone());
+    write_earlier_runs(runs.clone(), 1);
     let (agent, mut session) = connected_agent();
     for run in runs {
         let gap_checksum = Some("00000000".to_string());
@@ -275,7 +304,7 @@ fn gaps_for_many_runs_that_have_reappeared_do_not_lock_a_manager_out() {
 #[test]
 fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
     let (_time, _disk) = (time::start(1), disk::start());
-    write_earlier_runs(2..302);
+    write_earlier_runs(2..302, 1);
     let (mut agent, mut session) = connected_agent();
     let (mut resumed, mut sent) = (Vec::new(), Vec::new());
     for second in 0..20 {
