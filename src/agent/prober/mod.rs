@@ -4,6 +4,9 @@
 //! unresponsive target therefore blocks one thread without delaying any other probe. A worker that
 //! takes a probe wakes another only if no idle worker would wake in time, and spawns a new one if
 //! none is idle. Workers that stay idle for a while exit.
+//!
+//! Waking a thread costs about as much CPU time as a TCP probe. A worker that has just finished a
+//! probe therefore starts the next one slightly ahead of schedule instead of sleeping until then.
 
 mod heartbeats;
 mod reference_pings;
@@ -141,14 +144,17 @@ impl PoolState {
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// Finds the first upcoming probe that no idle worker will wake in time to run, and returns its
-    /// due time. Only the next `count` probes (at most two) are considered.
-    fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
-        for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
-            // Count the idle workers that will have woken by the time this probe is due. Each probe
-            // that is due before it will occupy one of them.
-            let awake = self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count();
-            if awake <= earlier_ticks {
+    /// Returns the number of idle workers that will have woken up by `tick`.
+    fn awake_by(&self, tick: Mono) -> usize {
+        self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count()
+    }
+
+    /// Looks at the next two probes, and returns the due time of the first one for which no idle
+    /// worker will wake in time.
+    fn first_uncovered_tick(&mut self) -> Option<Mono> {
+        for (earlier_ticks, tick) in self.schedule.next_two().enumerate() {
+            // Each earlier probe will occupy one of the workers that are awake by this time.
+            if self.awake_by(tick) <= earlier_ticks {
                 return Some(tick);
             }
         }
@@ -262,13 +268,17 @@ impl Prober {
         // busy. On later iterations it has been sleeping, so the cause is a stall, such as a
         // suspended host.
         let mut skip_reason = SkipReason::Workers;
+        // Starting a probe early must not force the pool to grow, so another worker has to be idle.
+        let mut imminent_at =
+            if pool.idle.is_empty() { None } else { pool.schedule.imminent_at(now) };
         loop {
             let now = clock::mono();
             if pool.take_spawn_delay(now) {
                 pool = self.sleep(pool, now, now.after(SPAWN_DELAY));
                 continue;
             }
-            let job = pool.schedule.take_due(now.after(EARLY_MAX), skip_reason);
+            let due_by = now.after(EARLY_MAX).max(imminent_at.take().unwrap_or(now));
+            let job = pool.schedule.take_due(due_by, skip_reason);
             self.record_events(&mut pool);
             if let Some(mut job) = job {
                 job.started = now;
@@ -278,7 +288,7 @@ impl Prober {
             skip_reason = SkipReason::Stall;
             // Make sure that each of the next two scheduled probes has a worker that will wake in
             // time for it. One worker is then still free while the other runs the first probe.
-            let wakes_at = pool.first_uncovered_tick(2).unwrap_or(now.after(SLEEP_MAX));
+            let wakes_at = pool.first_uncovered_tick().unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
     }
@@ -304,7 +314,7 @@ impl Prober {
         pool.idle_min = pool.idle_min.min(pool.idle.len());
         if pool.idle.is_empty() {
             self.grow(&mut pool, now);
-        } else if pool.first_uncovered_tick(1).is_some() {
+        } else if pool.schedule.next_at().is_some_and(|tick| pool.awake_by(tick) == 0) {
             // Unlock first, so that the woken worker doesn't immediately block on the lock.
             drop(pool);
             self.wake.notify_one();

@@ -38,6 +38,10 @@ const FIRST_APART: Duration = Duration::from_millis(25);
 /// How late a scheduled probe may start. A probe is skipped if it is late by more than this, or by
 /// more than half of its interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
+/// How far ahead of schedule a probe may start, to share a wakeup with the previous probe. The limit
+/// is the target's interval divided by [`AHEAD_DIVISOR`], if that is shorter.
+const AHEAD_MAX: Duration = Duration::from_millis(25);
+const AHEAD_DIVISOR: u32 = 400;
 
 /// The assumed duration of a recheck (an extra probe that confirms a change). The estimate is
 /// lowered if the target's timeout is shorter, and raised if its last probe took longer.
@@ -197,6 +201,16 @@ impl Schedule {
     /// Returns the earliest due time.
     pub fn next_at(&self) -> Option<Mono> {
         self.due.peek().map(|Reverse((at, _))| *at)
+    }
+
+    /// Returns the earliest due time if it is so close to `now` that its probe may already start.
+    ///
+    /// Heartbeats never start early, because their probes test whether a deadline has passed.
+    pub(crate) fn imminent_at(&self, now: Mono) -> Option<Mono> {
+        let Reverse((due, index)) = *self.due.peek()?;
+        let target = &self.slots[index].as_ref()?.target;
+        let ahead_max = AHEAD_MAX.min(target.interval / AHEAD_DIVISOR);
+        (!target.kind.is_heartbeat() && due <= now.after(ahead_max)).then_some(due)
     }
 
     /// Returns the two earliest due times, in order. This takes `&mut self` because the heap's
