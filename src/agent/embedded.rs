@@ -75,6 +75,6 @@ fn serve(agent: &Arc<Agent>, stream: TcpStream) {
         |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None),
     );
     if let Ok((channel, session)) = handshake {
-        accept::run_session(session, channel, "in-process");
+        accept::run_session(session, channel.in_process(), "in-process");
     }
 }

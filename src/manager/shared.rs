@@ -187,7 +187,8 @@ impl Shared {
                 built_in.insert(agent).connect()?
             }
         };
-        channel::initiate_handshake(TimedStream::new(wire, clock::mono()), &self.me(), None)
+        let stream = TimedStream::new(wire, clock::mono());
+        Ok(channel::initiate_handshake(stream, &self.me(), None)?.in_process())
     }
 
     /// Returns the embedded agent's HTTP handler for heartbeat check-ins, or `None` if that agent

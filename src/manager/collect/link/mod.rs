@@ -33,7 +33,7 @@ use crate::model::{Epoch, Id, KeyId, Mono, Name, Revision, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::link::channel::{self, Channel, ChannelWriter};
 use crate::net::link::protocol::handshake::{self, Refusal};
-use crate::net::link::protocol::{self, Hello, IDLE_TIMEOUT_S, Message, Open};
+use crate::net::link::protocol::{self, EpochRange, Hello, IDLE_TIMEOUT_S, Message, Open};
 use crate::sys::clock;
 use crate::sys::files::KeyFile;
 use crate::sys::notifier::Notifier;
@@ -452,6 +452,11 @@ impl Link {
 
     pub fn state(&self) -> AgentState {
         lock(&self.inner).state.clone()
+    }
+
+    /// Returns the ranges of records that the agent last reported holding.
+    fn announced_epochs(&self) -> Vec<EpochRange> {
+        lock(&self.inner).state.announced_epochs.clone()
     }
 
     /// Returns the state of the connection, for evaluation and display.

@@ -55,6 +55,14 @@ pub struct Channel {
 }
 
 impl Channel {
+    /// Turns off encryption, for a connection whose two ends are in the same process. Both ends must
+    /// call this directly after the handshake.
+    pub(crate) fn in_process(mut self) -> Channel {
+        self.reader.opener = None;
+        self.writer.sealer = None;
+        self
+    }
+
     /// Sends the peer a `bye` message with the reason, and closes the connection.
     pub fn refuse(&mut self, text: &str) {
         let bye = Message::Bye { text: text.into() };
@@ -68,7 +76,8 @@ impl Channel {
 /// The receiving half of a [`Channel`].
 pub struct ChannelReader {
     lines: LineReader<TimedStream>,
-    opener: CipherState,
+    /// `None` if the connection is not encrypted.
+    opener: Option<CipherState>,
     plain: Vec<u8>,
     /// Whether the stream has ended in an orderly way, as opposed to a reset or a timeout.
     pub(crate) is_closed: bool,
@@ -89,7 +98,9 @@ impl ChannelReader {
         self.stream().deadline = until.min(self.stream().last_received.after(idle_timeout));
         match self.lines.read_line() {
             Ok(LineEnd::Complete) => {
-                self.opener.open(self.lines.line(), &mut self.plain)?;
+                if let Some(opener) = &mut self.opener {
+                    opener.open(self.lines.line(), &mut self.plain)?;
+                }
                 Ok(true)
             }
             Ok(LineEnd::Eof) => {
@@ -109,7 +120,7 @@ impl ChannelReader {
 
     /// Returns the most recently decrypted line, without its newline.
     pub fn line(&self) -> &[u8] {
-        &self.plain
+        if self.opener.is_some() { &self.plain } else { self.lines.line() }
     }
 
     /// Returns whether a complete line is already buffered.
@@ -125,16 +136,20 @@ impl ChannelReader {
 /// The sending half of a [`Channel`].
 pub struct ChannelWriter {
     pub stream: TcpStream,
-    sealer: CipherState,
+    /// `None` if the connection is not encrypted.
+    sealer: Option<CipherState>,
 }
 
 impl ChannelWriter {
     /// Encrypts and sends complete lines, each of which ends with a newline.
     pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
+        let Some(sealer) = &mut self.sealer else {
+            return self.stream.write_all(lines).map_err(normalize_timeout);
+        };
         let mut sealed = Vec::new();
         let mut lines = lines.split_inclusive(|b| *b == b'\n').peekable();
         while let Some(line) = lines.next() {
-            self.sealer.seal(line.strip_suffix(b"\n").unwrap_or(line), &mut sealed);
+            sealer.seal(line.strip_suffix(b"\n").unwrap_or(line), &mut sealed);
             if lines.peek().is_none() || sealed.len() > LINE_BYTES_MAX {
                 self.stream.write_all(&sealed).map_err(normalize_timeout)?;
                 sealed.clear();
@@ -425,11 +440,11 @@ impl Handshake {
             hello_received_at: self.heard,
             reader: ChannelReader {
                 lines: self.lines,
-                opener,
+                opener: Some(opener),
                 plain: Vec::new(),
                 is_closed: false,
             },
-            writer: ChannelWriter { stream, sealer },
+            writer: ChannelWriter { stream, sealer: Some(sealer) },
         })
     }
 }

@@ -174,7 +174,7 @@ impl Store {
             Ok(false) => {}
             Err(error) => self.handle_disk_error(&error),
         }
-        let held = self.link.state().announced_epochs;
+        let held = self.link.announced_epochs();
         let to_fetch = self.with_history(|history| Ok(history.to_fetch(&held)));
         let before = self.link.with(|inner| {
             let before = inner.shown.to_fetch;

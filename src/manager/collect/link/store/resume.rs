@@ -24,7 +24,7 @@ impl Store {
         status: &Status,
         continuing: Option<Epoch>,
     ) -> Result<Account> {
-        let mut announced = self.link.state().announced_epochs;
+        let mut announced = self.link.announced_epochs();
         let mut ranges = status.epochs.clone();
         let mut unlisted = Vec::new();
         let now = self.link.manager.now();
@@ -70,7 +70,7 @@ impl Store {
     /// Tells the agent where to resume each run in `new`, by sending the sequence number of the
     /// last record that the manager has stored.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
-        let announced = self.link.state().announced_epochs;
+        let announced = self.link.announced_epochs();
         // Mark the disk as untrusted now, and clear the flag only after the resume positions have
         // been read successfully.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
