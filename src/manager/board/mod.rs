@@ -393,6 +393,7 @@ impl Board {
             times.extend(target.announced.as_mut().map(|fact| &mut fact.since));
             times.extend(&mut target.held_since);
             times.extend(&mut target.lost_at);
+            times.extend(&mut target.differs_since);
             times.extend([&mut target.visible_at, &mut target.unmuted_at]);
             // Shift finished outages by the clock step too. If they no longer matched the shifted
             // timelines, they would be mistaken for new outages and announced again.
