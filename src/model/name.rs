@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
-use std::hash::{BuildHasherDefault, Hasher};
+use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -10,8 +10,21 @@ use super::NAME_LEN_MAX;
 use crate::base::json::text_fields;
 
 /// A valid name: `[A-Za-z0-9._-]{1,128}`. Cheap to clone.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Eq, PartialOrd, Ord)]
 pub struct Name(Arc<str>);
+
+impl PartialEq for Name {
+    fn eq(&self, other: &Name) -> bool {
+        // Equal names are often clones of each other, which saves comparing their text.
+        Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+    }
+}
+
+impl Hash for Name {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.hash(state);
+    }
+}
 
 impl Name {
     pub fn as_str(&self) -> &str {
@@ -40,16 +53,27 @@ impl FromStr for Name {
 /// number of keys.
 pub type ByName<T> = HashMap<Name, T, BuildHasherDefault<QuickHash>>;
 
-/// A variant of the FNV-1a hash. It is much faster than std's default hasher on short names, but an
-/// attacker can construct collisions.
+/// A multiplicative hash. It is much faster than std's default hasher on short names, but an attacker
+/// can construct collisions.
 #[derive(Default)]
 pub struct QuickHash(u64);
 
+impl QuickHash {
+    fn mix(&mut self, word: u64) {
+        // Multiply by 2^64 divided by the golden ratio. Then fold the upper half of the product into
+        // the lower half, so that every input bit affects the low bits, which select the bucket.
+        let product = u128::from(self.0 ^ word) * 0x9e37_79b9_7f4a_7c15;
+        self.0 = (product >> 64) as u64 ^ product as u64;
+    }
+}
+
 impl Hasher for QuickHash {
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+    fn write(&mut self, mut bytes: &[u8]) {
+        while let Some((word, rest)) = bytes.split_first_chunk() {
+            self.mix(u64::from_le_bytes(*word));
+            bytes = rest;
         }
+        self.mix(bytes.iter().fold(0, |word, byte| (word << 8) | u64::from(*byte)));
     }
 
     fn finish(&self) -> u64 {

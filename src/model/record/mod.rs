@@ -10,7 +10,7 @@ mod limits;
 mod summary;
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -135,16 +135,23 @@ impl Record {
     /// Verifies and parses a record line. The trailing newline is optional.
     pub fn parse(line: &[u8]) -> Result<Record, Damage> {
         span(line)?;
-        parse_json(line, &mut str::parse).map_err(|error| Damage(error.into()))
+        Record::parse_unverified(line, &mut str::parse)
+    }
+
+    /// Parses a line without verifying its checksum. `names` converts the target's name.
+    pub(crate) fn parse_unverified(
+        line: &[u8],
+        names: &mut NameParser<'_>,
+    ) -> Result<Record, Damage> {
+        match fast_parse::read(line, names) {
+            Some(record) => Ok(record),
+            None => parse_json(line, names).map_err(|error| Damage(error.into())),
+        }
     }
 
     /// Parses a line whose checksum has already been verified, interning target names in `seen`.
     pub fn parse_checked(line: &[u8], seen: &mut NameInterner) -> Result<Record, Damage> {
-        let names = &mut |name: &str| seen.name(name);
-        if let Some(answer) = fast_parse::read(line, names) {
-            return Ok(answer);
-        }
-        parse_json(line, names).map_err(|error| Damage(error.into()))
+        Record::parse_unverified(line, &mut |name| seen.name(name))
     }
 
     /// Returns whether the record is about a selected target or about the agent as a whole. For a
@@ -298,7 +305,9 @@ pub fn add_checksum(out: &mut String, start: usize) {
     out.pop();
     out.push(',');
     let sum = crc32(&out.as_bytes()[start..]);
-    let _ = writeln!(out, "\"c\":\"{sum:08x}\"}}");
+    out.push_str("\"c\":\"");
+    out.extend(hex_digits(sum).map(char::from));
+    out.push_str("\"}\n");
 }
 
 /// Verifies a line's checksum without parsing the line.

@@ -172,7 +172,8 @@ impl Follower {
 /// A gap or summary record that starts before `next` is replaced by a gap record for the rest of
 /// its range. A line with a valid checksum but invalid content is also replaced by a gap record.
 fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
-    let record = Record::parse(line).ok().filter(|r| r.span() == span);
+    let record = Record::parse_unverified(line, &mut str::parse).ok();
+    let record = record.filter(|record| record.span() == span);
     let (at, why) = match record {
         Some(_) if span.first >= next => {
             out.extend_from_slice(line);

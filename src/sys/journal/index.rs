@@ -451,8 +451,8 @@ fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Tota
 /// If `line` is a gap or summary record, which stands in for missing records, returns why they are
 /// missing. Returns `None` for other lines, without parsing them.
 pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapReason> {
-    let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
-    if !line.starts_with(prefix.as_bytes()) {
+    let seq_len = b"{\"seq\":".len() + span.seq.checked_ilog10().unwrap_or(0) as usize + 1;
+    if !line.get(seq_len..)?.starts_with(b",\"first\":") {
         return None;
     }
     Record::parse(line).ok()?.body.gap_reason()
