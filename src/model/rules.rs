@@ -66,6 +66,9 @@ pub struct Versioned<T> {
 /// An earlier value and the time at which it was replaced. Equal values can share one allocation.
 pub type Until<T> = (Wall, Arc<T>);
 
+/// The number of values at the end of a history that [`Versioned::at`] searches first.
+const LATEST_VERSIONS: usize = 12;
+
 impl<T> Versioned<T> {
     /// Creates a history. `earlier` must be sorted by time.
     pub fn new(now: T, earlier: Vec<Until<T>>) -> Versioned<T> {
@@ -76,7 +79,12 @@ impl<T> Versioned<T> {
     /// Returns the value that applied at the given time.
     pub fn at(&self, at: Wall) -> &T {
         let earlier = self.earlier.as_deref().unwrap_or_default();
-        let index = earlier.partition_point(|(until, _)| *until <= at);
+        // Most lookups are for recent times, so search only the latest values if they reach back far
+        // enough.
+        let latest = earlier.len().saturating_sub(LATEST_VERSIONS);
+        let is_recent = earlier.get(latest).is_some_and(|(until, _)| *until <= at);
+        let start = if is_recent { latest } else { 0 };
+        let index = start + earlier[start..].partition_point(|(until, _)| *until <= at);
         earlier.get(index).map_or(&self.now, |(_, value)| value)
     }
 

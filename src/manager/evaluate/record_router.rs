@@ -185,6 +185,9 @@ impl RecordRouter {
         now: Mono,
         emit: &mut EmitByName<'_>,
     ) {
+        if self.unanswered.is_empty() {
+            return;
+        }
         self.unanswered.settle(may_answer, now);
         for ((sample, at, row_record), network_worked) in self.unanswered.decided() {
             let row_record = if network_worked { row_record } else { RowRecord::Unknown };

@@ -1,7 +1,6 @@
 //! Replays one agent's history to compute, for each target, the timeline, the causes of outages,
 //! the latest certificate and probe statistics.
 
-use std::collections::hash_map::Entry;
 use std::path::Path;
 
 use super::scope::{Scope, ScopeTarget};
@@ -9,7 +8,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::site::SiteRecords;
-use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::model::config::{CatalogueTarget, Matcher, Selection};
@@ -137,18 +136,18 @@ fn row_updater<'w, C: ResultAccumulator>(
             _ => scope.read.from,
         };
         let is_migrated = scope.catalogue.predates(at);
-        let row = match rows.entry(known.label.clone()) {
-            Entry::Occupied(row) => row.into_mut(),
-            // Skip a target that was assigned to the agent only after the queried period.
-            Entry::Vacant(_) if at >= scope.window.until && !is_migrated => return,
-            Entry::Vacant(free) => {
-                let assigned = matcher.assigned(known);
-                free.insert(Box::new(HistoricalRow::new(scope, known, assigned, scheduled_from)))
+        let row = match rows.get_mut(&known.label) {
+            Some(row) => row,
+            // Skip a target that was assigned to the agent only after the window.
+            None if at >= scope.window.until && !is_migrated => return,
+            None => {
+                let row = HistoricalRow::new(scope, known, matcher.assigned(known), scheduled_from);
+                rows.entry(known.label.clone()).or_insert(Box::new(row))
             }
         };
         row.timeline.apply_record(at, record);
         row.track_claims(at, record, is_migrated);
-        row.claimed.drain(..row.claimed.len().saturating_sub(scope.changes_max));
+        keep_latest(&mut row.claimed, scope.changes_max);
         row.timeline.keep_latest(scope.changes_max);
 
         if let RowRecord::Result { answered_us, packets } = record {
@@ -258,7 +257,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
                 self.causes.push((at, failure.clone()));
             }
         }
-        self.causes.drain(..self.causes.len().saturating_sub(max_causes));
+        keep_latest(&mut self.causes, max_causes);
     }
 
     /// Returns whether the timeline or its staleness has changed since the last call, and clears

@@ -142,8 +142,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 walk.site.add_earlier_run(epoch, end);
             }
             replay::replay_period(&dir, &clocks, past.scope.replayed(), |epoch, record| {
-                walk.apply(&past.scope, &clocks, epoch, &record, now);
-                on_record(&walk.matcher, &agent, (id, epoch), &record);
+                walk.apply(&past.scope, &clocks, epoch, record, now);
+                on_record(&walk.matcher, &agent, (id, epoch), record);
             })?;
             walk.flush(&past.scope, now);
 
@@ -253,7 +253,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// name was later renamed, its periods are omitted, because they are listed under its new name.
     fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
         let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
-        self.scope.catalogue.assigned(target, &AgentNames::only(agent)).without(&renamed)
+        let names = AgentNames::only(agent);
+        self.scope.catalogue.assigned_since(target, &names, self.scope.read.from).without(&renamed)
     }
 
     /// Returns the periods in which `agent` was assigned to the target or probed it.

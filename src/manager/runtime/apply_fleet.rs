@@ -13,6 +13,7 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::invitations;
 use crate::manager::store::replay;
 use crate::model::config::{Contact, Fleet, FleetAgent};
+use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::{self, KeyFile, KeyHolder};
 
@@ -156,16 +157,21 @@ impl Core {
             let clocks = Clocks::new(&state, *id);
             // Lock the shared state separately for each record, so that replaying up to an hour of
             // history doesn't block other threads.
-            replay::replay(dir, &clocks, since, |epoch, record| {
-                self.board().replay_record(
-                    agent,
-                    epoch,
-                    &record,
-                    |at| clocks.manager_time(epoch, record.seq, at),
-                    now,
-                );
-                link.advance_board_cursor(epoch, record.seq);
-            })?;
+            replay::replay_period(
+                dir,
+                &clocks,
+                Span { from: since, ..Span::ALL },
+                |epoch, record| {
+                    self.board().replay_record(
+                        agent,
+                        epoch,
+                        record,
+                        |at| clocks.manager_time(epoch, record.seq, at),
+                        now,
+                    );
+                    link.advance_board_cursor(epoch, record.seq);
+                },
+            )?;
         }
         let mut board = self.board();
         for known in &state.states {

@@ -97,8 +97,9 @@ impl Health {
         for _ in 0..streak.count.min(RESULTS_MAX) {
             self.recent.push_back((state, streak.since));
         }
-        let surplus = self.recent.len().saturating_sub(lookback);
-        self.recent.drain(..surplus);
+        while self.recent.len() > lookback {
+            self.recent.pop_front();
+        }
 
         let Some((new, since)) = self.decision(rules) else {
             return;

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
-use super::timeline::{StateChange, Timeline};
+use super::timeline::{StateChange, Timeline, keep_latest};
 use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
@@ -268,7 +268,7 @@ impl RowTimeline {
     /// Keeps only the newest `limit` state changes, and the newest `limit` periods of scheduled
     /// probing.
     pub fn keep_latest(&mut self, limit: usize) {
-        self.scheduled.drain(..self.scheduled.len().saturating_sub(limit));
+        keep_latest(&mut self.scheduled, limit);
         let surplus = self.changes.len().saturating_sub(limit);
         if surplus > 0 {
             Arc::make_mut(&mut self.changes).drain(..surplus);

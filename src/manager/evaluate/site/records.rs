@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::{
     ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteTimeline, subtract,
 };
+use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SkipReason};
 use crate::model::stats::Spans;
@@ -176,12 +177,6 @@ impl SiteRecords {
         keep_latest(&mut self.outages, limit);
         keep_latest(&mut self.lost, limit);
         keep_latest(&mut self.excused, limit);
-    }
-}
-
-fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
-    if list.len() > limit {
-        list.drain(..list.len() - limit);
     }
 }
 

@@ -150,5 +150,12 @@ impl Timeline {
     }
 }
 
+/// Drops the oldest items of a chronological list, so that at most `limit` remain.
+pub(crate) fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
+    if list.len() > limit {
+        list.drain(..list.len() - limit);
+    }
+}
+
 #[cfg(test)]
 pub mod tests;

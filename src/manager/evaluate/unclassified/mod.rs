@@ -141,7 +141,10 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
     /// Records that a target has responded. Any of its earlier failures that are still unclassified
     /// are blamed on the agent's network.
     pub fn answers(&mut self, target: &K) {
-        self.known_silent.remove(target);
+        // Removing from an empty set would still hash the key, and this runs for every result.
+        if !self.known_silent.is_empty() {
+            self.known_silent.remove(target);
+        }
         for waiting in self.waiting.iter_mut().filter(|w| w.silence.target == *target) {
             waiting.worked.get_or_insert(false);
         }
@@ -236,6 +239,11 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
 
     pub fn waiting(&self) -> impl Iterator<Item = &T> {
         self.waiting.iter().map(|waiting| &waiting.result)
+    }
+
+    /// Returns whether no results are buffered.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
     }
 
     pub fn has_waiting(&self, target: &K) -> bool {

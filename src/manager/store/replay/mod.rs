@@ -28,9 +28,9 @@ use crate::sys::threads::STACK_BYTES;
 pub use crate::compat::in_manager_store_replay::*;
 
 /// Number of records per batch from the read-ahead thread.
-const BATCH_RECORDS: usize = 512;
+const BATCH_RECORDS: usize = 1024;
 /// Maximum number of batches that wait for the consumer.
-const BATCHES_AHEAD: usize = 8;
+const BATCHES_AHEAD: usize = 4;
 /// The safety margin used when selecting segments by time. A segment can contain records that are
 /// later than the start of the next segment, because probes take time and small clock offsets are
 /// not corrected.
@@ -44,9 +44,10 @@ pub fn replay(
     dir: &Path,
     clocks: &Clocks,
     since: Wall,
-    each: impl FnMut(Epoch, Record),
+    mut each: impl FnMut(Epoch, Record),
 ) -> Result<()> {
-    replay_period(dir, clocks, Span { from: since, ..Span::ALL }, each)
+    let period = Span { from: since, ..Span::ALL };
+    replay_period(dir, clocks, period, |epoch, record| each(epoch, record.clone()))
 }
 
 /// Like [`replay`], but also skips the segments after `period`. The first of those segments is
@@ -55,12 +56,17 @@ pub(crate) fn replay_period(
     dir: &Path,
     clocks: &Clocks,
     period: Span,
-    mut each: impl FnMut(Epoch, Record),
+    mut each: impl FnMut(Epoch, &Record),
 ) -> Result<()> {
     thread::scope(|scope| {
-        for found in read_ahead(scope, dir, clocks, period)? {
-            let (epoch, record) = found?;
-            each(epoch, record);
+        let (recycler, spares) = mpsc::channel();
+        for batch in read_batches(scope, dir, clocks, period, spares)? {
+            let batch = batch?;
+            for (epoch, record) in &batch.records {
+                each(*epoch, record);
+            }
+            // Sending fails once the reader has finished, and then it needs no more batches.
+            let _ = recycler.send(batch);
         }
         Ok(())
     })
@@ -74,32 +80,64 @@ pub fn read_ahead<'s>(
     clocks: &'s Clocks,
     period: Span,
 ) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
-    let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
-        let mut batch = Vec::with_capacity(BATCH_RECORDS);
-        let mut seen = NameInterner::default();
+    let (recycler, spares) = mpsc::channel();
+    let batches = read_batches(scope, dir, clocks, period, spares)?;
+    Ok(batches.into_iter().flat_map(move |batch| match batch {
+        Ok(mut batch) => {
+            let records = batch.records.drain(..).map(Ok).collect();
+            let _ = recycler.send(batch);
+            records
+        }
+        Err(error) => vec![Err(error)],
+    }))
+}
+
+/// Parsed records on their way from the read-ahead thread to the consumer.
+#[derive(Default)]
+struct Batch {
+    records: Vec<(Epoch, Record)>,
+    /// Each batch has its own copies of the target names. If both threads shared them, every update
+    /// of a name's reference count would evict the name from the other core's cache.
+    names: NameInterner,
+}
+
+/// Starts a thread that parses the records of `period` into batches. It reuses the batches that the
+/// consumer returns through `spares`. The last item may be an error.
+fn read_batches<'s>(
+    scope: &'s Scope<'s, '_>,
+    dir: &'s Path,
+    clocks: &'s Clocks,
+    period: Span,
+    spares: mpsc::Receiver<Batch>,
+) -> Result<mpsc::Receiver<Result<Batch>>> {
+    let read = move |send: &dyn Fn(Result<Batch>)| {
+        let mut batch = Batch::default();
         let outcome = lines_within(dir, clocks, period, |epoch, line| {
-            if let Ok(record) = Record::parse_checked(line, &mut seen) {
-                batch.push(Ok((epoch, record)));
+            if let Ok(record) = Record::parse_checked(line, &mut batch.names) {
+                batch.records.push((epoch, record));
             }
-            if batch.len() == BATCH_RECORDS {
-                send(mem::replace(&mut batch, Vec::with_capacity(BATCH_RECORDS)));
+            if batch.records.len() == BATCH_RECORDS {
+                send(Ok(mem::replace(&mut batch, spares.try_recv().unwrap_or_default())));
+                batch.records.clear();
             }
         });
-        batch.extend(outcome.err().map(Err));
-        send(batch);
+        send(Ok(batch));
+        if let Err(error) = outcome {
+            send(Err(error));
+        }
     };
     #[cfg(test)]
     if files::simulated::with(|_| ()).is_some() {
         // Read on this thread, because the simulated disk is thread-local.
         let (sender, batches) = mpsc::channel();
         read(&|batch| _ = sender.send(batch));
-        return Ok(batches.into_iter().flatten());
+        return Ok(batches);
     }
     let (sender, batches) = mpsc::sync_channel(BATCHES_AHEAD);
     let thread = Builder::new().name("replay".into()).stack_size(STACK_BYTES);
     let starting = || format!("start reading {}", dir.display());
     thread.spawn_scoped(scope, move || read(&|batch| _ = sender.send(batch))).context(starting)?;
-    Ok(batches.into_iter().flatten())
+    Ok(batches)
 }
 
 /// Like [`replay`], but passes each record to the callback as an unparsed line, after verifying its

@@ -1,6 +1,6 @@
 //! The entries of the catalogue (the log of fleet changes). Each is stored as one line of JSON.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -128,15 +128,19 @@ pub(super) struct Traits {
 }
 
 #[derive(Default)]
-pub(super) struct TraitsInterner(HashSet<Arc<Traits>>);
+pub(super) struct TraitsInterner {
+    known: HashSet<Arc<Traits>>,
+    /// The traits that have been parsed so far, keyed by their JSON text.
+    by_text: HashMap<Box<str>, Arc<Traits>>,
+}
 
 impl TraitsInterner {
     pub fn intern(&mut self, traits: Traits) -> Arc<Traits> {
-        if let Some(known) = self.0.get(&traits) {
+        if let Some(known) = self.known.get(&traits) {
             return Arc::clone(known);
         }
         let traits = Arc::new(traits);
-        self.0.insert(Arc::clone(&traits));
+        self.known.insert(Arc::clone(&traits));
         traits
     }
 }
@@ -154,11 +158,59 @@ impl Entry {
         out.push('\n');
     }
 
+    /// Parses one line of the catalogue file.
+    ///
+    /// Most lines describe a target, and end with the same traits as an earlier line. Only the start
+    /// of such a line is parsed, which is several times as fast.
     pub fn parse(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
+        let Some(target) = TargetLine::split(line) else {
+            return Entry::parse_json(line, interner);
+        };
+        if let Some(traits) = interner.by_text.get(target.traits) {
+            let TargetLine { stamp, id, name, address, .. } = target;
+            let state = TargetState { name, address, traits: Arc::clone(traits) };
+            return Ok(Entry { stamp, clock: stamp, change: Change::Target(id, state) });
+        }
+        let entry = Entry::parse_json(line, interner)?;
+        if let Change::Target(_, state) = &entry.change {
+            interner.by_text.insert(target.traits.into(), Arc::clone(&state.traits));
+        }
+        Ok(entry)
+    }
+
+    fn parse_json(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
         let members = json::parse_object(line).map_err(|error| error.to_string())?;
         let stamp = read_member(&members, "at")?;
         let clock = read_or(&members, "clock", stamp)?;
         Ok(Entry { stamp, clock, change: Change::read(&members, interner)? })
+    }
+}
+
+/// A target's entry, parsed up to its traits.
+struct TargetLine<'l> {
+    stamp: Wall,
+    id: TargetId,
+    name: Name,
+    address: HostPort,
+    /// The rest of the line.
+    traits: &'l str,
+}
+
+impl TargetLine<'_> {
+    /// Returns `None` unless the line is a target's entry, formatted as [`Entry::write`] does.
+    fn split(line: &[u8]) -> Option<TargetLine<'_>> {
+        let rest = std::str::from_utf8(line).ok()?;
+        let (stamp, rest) = rest.strip_prefix(r#"{"at":"#)?.split_once(',')?;
+        let (id, rest) = rest.strip_prefix(r#""entry":"target","id":""#)?.split_once('"')?;
+        let (name, rest) = rest.strip_prefix(r#","name":""#)?.split_once('"')?;
+        let (address, traits) = rest.strip_prefix(r#","address":""#)?.split_once('"')?;
+        Some(TargetLine {
+            stamp: stamp.parse().map(Wall).ok().filter(|stamp| *stamp <= Wall::LAST)?,
+            id: id.parse().ok()?,
+            name: name.parse().ok()?,
+            address: address.parse().ok()?,
+            traits,
+        })
     }
 }
 

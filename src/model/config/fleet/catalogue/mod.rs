@@ -282,8 +282,18 @@ impl Catalogue {
     /// Assignments from before the catalogue was created are unknown, so the earliest known
     /// assignments are assumed to have applied then too.
     pub(crate) fn assigned(&self, target: &CatalogueTarget, agent: &AgentNames) -> Spans {
+        self.assigned_since(target, agent, Wall(0))
+    }
+
+    /// Like [`Catalogue::assigned`], but saves work by possibly omitting the time before `since`.
+    pub(crate) fn assigned_since(
+        &self,
+        target: &CatalogueTarget,
+        agent: &AgentNames,
+        since: Wall,
+    ) -> Spans {
         let mut spans = Vec::new();
-        for version in &target.versions {
+        for version in target.versions.iter().filter(|version| version.span.until >= since) {
             spans.extend(self.assigned_in(version, agent));
         }
         if self.predates(target.added()) {
