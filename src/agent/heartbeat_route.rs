@@ -10,7 +10,7 @@ use super::prober::Prober;
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request};
-use crate::probe::heartbeat::Call;
+use crate::probe::heartbeat::CheckIn;
 
 /// A handle that lets an HTTP server pass check-ins from monitored jobs to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
@@ -33,7 +33,7 @@ impl HeartbeatRoute {
         let call = parse_suffix(suffix);
         // Verify the secret even if the path's suffix is invalid, so that an unknown secret always
         // gets a 404. `Call::Start` is a safe substitute, because it changes no state.
-        if !self.0.receive_heartbeat(secret, call.unwrap_or(Call::Start)) {
+        if !self.0.receive_heartbeat(secret, call.unwrap_or(CheckIn::Start)) {
             return HeartbeatRoute::not_found();
         }
         match call {
@@ -49,24 +49,24 @@ impl HeartbeatRoute {
 }
 
 /// Parses the part of the path that follows the secret and its slash.
-fn parse_suffix(suffix: &str) -> Option<Call> {
+fn parse_suffix(suffix: &str) -> Option<CheckIn> {
     match suffix.strip_suffix('/').unwrap_or(suffix) {
-        "" => Some(Call::Success),
-        "start" => Some(Call::Start),
-        "fail" => Some(Call::Failure(None)),
+        "" => Some(CheckIn::Success),
+        "start" => Some(CheckIn::Start),
+        "fail" => Some(CheckIn::Failure(None)),
         number => parse_exit_code(number),
     }
 }
 
 /// Parses an exit code, which may be negative on Windows.
-fn parse_exit_code(text: &str) -> Option<Call> {
+fn parse_exit_code(text: &str) -> Option<CheckIn> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     match text.parse() {
-        Ok(0) => Some(Call::Success),
-        code => Some(Call::Failure(code.ok())),
+        Ok(0) => Some(CheckIn::Success),
+        code => Some(CheckIn::Failure(code.ok())),
     }
 }
 
@@ -76,12 +76,12 @@ mod tests {
 
     #[test]
     fn the_suffix_says_how_the_job_ended() {
-        let failure = |code| Some(Call::Failure(code));
+        let failure = |code| Some(CheckIn::Failure(code));
         for (suffix, expected) in [
-            ("", Some(Call::Success)),
-            ("0", Some(Call::Success)),
-            ("00/", Some(Call::Success)),
-            ("start", Some(Call::Start)),
+            ("", Some(CheckIn::Success)),
+            ("0", Some(CheckIn::Success)),
+            ("00/", Some(CheckIn::Success)),
+            ("start", Some(CheckIn::Start)),
             ("fail", failure(None)),
             ("1", failure(Some(1))),
             ("256", failure(Some(256))),

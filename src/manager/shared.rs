@@ -44,13 +44,13 @@ pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
 const FAILING_FOR: Duration = Duration::from_secs(300);
 /// How long storage must go without an error before it is considered healthy again. This is much
 /// longer than the retry interval for failed writes.
-const STORES_AFTER: Duration = Duration::from_secs(30);
+const STORAGE_RECOVERY_DELAY: Duration = Duration::from_secs(30);
 /// Maximum number of distinct failures, including refused agent connections, that are remembered so
 /// that they aren't logged repeatedly.
 const FAILING_MAX: usize = 100;
 
 /// How long to wait for an agent's first keepalive, which it sends right after the handshake.
-const FIRST_BEAT_WITHIN: Duration = Duration::from_secs(2);
+const FIRST_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of concurrent history fsyncs.
 const SYNCS_MAX: usize = 1000;
 const EVENTS: &str = "events.json";
@@ -217,7 +217,7 @@ impl Shared {
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
-        let _ = channel.reader.wait(clock::mono().after(FIRST_BEAT_WITHIN), "agent");
+        let _ = channel.reader.wait(clock::mono().after(FIRST_KEEPALIVE_TIMEOUT), "agent");
         channel.refuse("only checking whether this agent is unassigned");
         let beat = Message::parse(channel.reader.line()).ok()?;
         let Message::Beat { status: Some(status), .. } = beat else { return None };
@@ -352,13 +352,13 @@ impl Shared {
     pub fn record_storage_error(&self) {
         let now = clock::mono();
         let mut unstored = self.unstored.lock().expect("storing");
-        let lasting = unstored.filter(|(_, last)| now.since(*last) < STORES_AFTER);
+        let lasting = unstored.filter(|(_, last)| now.since(*last) < STORAGE_RECOVERY_DELAY);
         *unstored = Some((lasting.map_or(now, |(since, _)| since), now));
     }
 
     pub fn is_storing(&self) -> bool {
         let failed = *self.unstored.lock().expect("storing");
-        failed.is_none_or(|(_, last)| clock::mono().since(last) >= STORES_AFTER)
+        failed.is_none_or(|(_, last)| clock::mono().since(last) >= STORAGE_RECOVERY_DELAY)
     }
 
     /// Clears the remembered failures whose text starts with `prefix`, so that the next one is

@@ -64,7 +64,7 @@ object_fields!(KnownManager: id, name, rights, since_run, has_left or false, for
 struct Progress {
     /// The serial number of the session that last updated this progress.
     serial: u64,
-    under_way: InFlight,
+    in_flight: InFlight,
 }
 
 /// The list of known managers, as saved in `managers.json`.
@@ -243,15 +243,15 @@ impl KnownManagers {
     ///
     /// The first report in a session can move the cursor backwards. Later ones only advance it.
     pub fn record_acknowledged(&mut self, serial: u64, epoch: Epoch, seq: u64) {
-        self.update_cursor(serial, epoch, |under_way| {
-            under_way.acknowledged = seq.max(under_way.acknowledged);
-            under_way.sent = under_way.acknowledged.max(under_way.sent);
+        self.update_cursor(serial, epoch, |in_flight| {
+            in_flight.acknowledged = seq.max(in_flight.acknowledged);
+            in_flight.sent = in_flight.acknowledged.max(in_flight.sent);
         });
     }
 
     /// Notes that the session's manager has been sent the records of `epoch` up to `seq`.
     pub fn record_sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
-        self.update_cursor(serial, epoch, |under_way| under_way.sent = seq);
+        self.update_cursor(serial, epoch, |in_flight| in_flight.sent = seq);
     }
 
     /// Applies `update` to the cursor that tracks which records of `epoch` the session's manager
@@ -261,12 +261,12 @@ impl KnownManagers {
         let Some(known) = self.in_session_mut(serial) else {
             return;
         };
-        let mut under_way = match known.cursors.get(&epoch) {
-            Some(cursor) if cursor.serial == serial => cursor.under_way,
+        let mut in_flight = match known.cursors.get(&epoch) {
+            Some(cursor) if cursor.serial == serial => cursor.in_flight,
             _ => InFlight::default(),
         };
-        update(&mut under_way);
-        known.cursors.insert(epoch, Progress { serial, under_way });
+        update(&mut in_flight);
+        known.cursors.insert(epoch, Progress { serial, in_flight });
     }
 
     /// Returns the highest sequence number of a run that all managers have acknowledged, or 0 if
@@ -287,7 +287,7 @@ impl KnownManagers {
                     ranges.push(InFlight { acknowledged: range.first - 1, sent: range.first - 1 });
                 }
                 if let Some(cursor) = known.cursors.get(&range.epoch) {
-                    ranges.push(cursor.under_way);
+                    ranges.push(cursor.in_flight);
                 }
             }
         }
@@ -298,7 +298,7 @@ impl KnownManagers {
     /// since the agent started.
     pub fn acknowledged(&self, serial: u64, epoch: Epoch) -> u64 {
         let cursor = self.in_session(serial).and_then(|known| known.cursors.get(&epoch));
-        cursor.map_or(0, |cursor| cursor.under_way.acknowledged)
+        cursor.map_or(0, |cursor| cursor.in_flight.acknowledged)
     }
 
     /// Splits `runs` wherever a snapshot restore started a new epoch for the session's manager.
@@ -461,7 +461,7 @@ impl KnownManager {
     /// its most recent session.
     fn cursor(&self, epoch: Epoch) -> Option<u64> {
         let cursor = self.cursors.get(&epoch).filter(|cursor| cursor.serial == self.last_serial)?;
-        Some(cursor.under_way.acknowledged)
+        Some(cursor.in_flight.acknowledged)
     }
 
     /// Returns whether this manager is connected and its current session has the given serial

@@ -6,14 +6,14 @@ use std::time::Duration;
 use super::{Prober, lock};
 use crate::model::INTERVAL_MIN;
 use crate::model::heartbeat::{RECORD_INTERVAL, SecretHash};
-use crate::probe::heartbeat::Call;
+use crate::probe::heartbeat::CheckIn;
 use crate::probe::schedule::Job;
 use crate::sys::clock;
 
 impl Prober {
     /// Passes a job's check-in to the heartbeat with this secret, and saves the heartbeat's state.
     /// Returns whether such a heartbeat exists.
-    pub(crate) fn receive_heartbeat(&self, secret: &str, call: Call) -> bool {
+    pub(crate) fn receive_heartbeat(&self, secret: &str, call: CheckIn) -> bool {
         let hash = SecretHash::of(secret);
         let Some(receipt) = self.heartbeats.receive(hash, call) else {
             return false;

@@ -383,7 +383,7 @@ impl Prober {
         if pool.path.summary().findings.down_since().is_some() {
             // Ignore DNS failures during a network outage, which is reported separately. Otherwise
             // they would trigger a second alert, about name resolution, when the outage ends.
-            self.resolver.excuse_failures(address);
+            self.resolver.disregard_failures(address);
         }
         let is_stale = self.resolver.is_stale(address);
         self.recorder.set_stale(target, is_stale);

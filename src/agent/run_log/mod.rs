@@ -34,14 +34,14 @@ pub struct Run {
     pub last: u64,
     /// The ranges of records that this process has sent, but that managers have not acknowledged
     /// yet.
-    under_way: Vec<InFlight>,
+    in_flight: Vec<InFlight>,
     /// Record ranges that an earlier process had sent, and that were still unacknowledged when it
     /// exited.
     left_over: Vec<InFlight>,
 }
 
 object_fields!(InFlight: acknowledged, sent);
-object_fields!(Run: epoch, order, last, left_over; under_way);
+object_fields!(Run: epoch, order, last, left_over; in_flight);
 
 /// The agent's runs, as saved in `runs.json`.
 pub struct RunLog {
@@ -75,7 +75,7 @@ impl RunLog {
         }
         self.is_dirty = true;
         let index = self.all.partition_point(|run| run.order <= order);
-        let run = Run { epoch, order, last, under_way: Vec::new(), left_over: Vec::new() };
+        let run = Run { epoch, order, last, in_flight: Vec::new(), left_over: Vec::new() };
         self.all.insert(index, run);
         if self.all.len() > RUNS_MAX {
             let shortest = (0..RUNS_MAX).min_by_key(|index| self.all[*index].last);
@@ -101,9 +101,9 @@ impl RunLog {
     }
 
     /// Replaces the list of a run's record ranges that have been sent but not acknowledged.
-    pub fn set_in_flight(&mut self, epoch: Epoch, under_way: Vec<InFlight>) {
+    pub fn set_in_flight(&mut self, epoch: Epoch, in_flight: Vec<InFlight>) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
-            run.under_way = under_way;
+            run.in_flight = in_flight;
         }
     }
 
@@ -125,8 +125,8 @@ impl Run {
     /// Returns the sent but unacknowledged record ranges of this process, followed by those of
     /// earlier processes.
     fn all_in_flight(&self) -> Vec<InFlight> {
-        let mut all = self.under_way.clone();
-        all.extend(self.left_over.iter().filter(|range| !self.under_way.contains(range)));
+        let mut all = self.in_flight.clone();
+        all.extend(self.left_over.iter().filter(|range| !self.in_flight.contains(range)));
         all.truncate(IN_FLIGHT_MAX);
         all
     }

@@ -254,8 +254,8 @@ impl Spool {
 
     /// Sets which records of `epoch` have been sent to managers but not acknowledged. Compaction
     /// must leave those records unchanged.
-    pub fn set_in_flight(&self, epoch: Epoch, under_way: Vec<InFlight>) {
-        lock(&self.runs).set_in_flight(epoch, under_way);
+    pub fn set_in_flight(&self, epoch: Epoch, in_flight: Vec<InFlight>) {
+        lock(&self.runs).set_in_flight(epoch, in_flight);
     }
 
     /// Deletes the records of `epoch` up to `through`, which every manager has acknowledged.

@@ -44,7 +44,7 @@ const RESERVE_EVERY: Duration = Duration::from_secs(5);
 const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records to make room on a full disk. Other programs may
 /// take the freed space, so deleting without a pause could empty the spool for no gain.
-const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
+const EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 /// The terminator that is written after the records in a preallocated reserve file. It looks like
 /// the start of a header line, so readers skip it along with the remainder of any partly
 /// overwritten line.
@@ -134,7 +134,7 @@ impl SpaceLimits {
             own_reserve: None,
             next_reserve_write: Mono(0),
             next_sacrifice: Mono(0),
-            grace_until: clock::mono().after(SACRIFICE_EVERY),
+            grace_until: clock::mono().after(EVICTION_INTERVAL),
         }
     }
 
@@ -182,7 +182,7 @@ impl Spool {
             return;
         }
 
-        room.next_sacrifice = now.after(SACRIFICE_EVERY);
+        room.next_sacrifice = now.after(EVICTION_INTERVAL);
         if let Err(error) = self.free_space(durable.last, 0) {
             log_error(&error);
         }
@@ -204,8 +204,8 @@ impl Spool {
         }
         let began = clock::mono();
         let base = SegmentHeader { totals: Totals::default(), ..*durable };
-        let under_way = lock(&self.runs).in_flight(self.epoch);
-        let text = summary(&base, lines.as_bytes(), &under_way);
+        let in_flight = lock(&self.runs).in_flight(self.epoch);
+        let text = summary(&base, lines.as_bytes(), &in_flight);
         let fits = room.write(&text);
         let took = clock::mono().since(began);
         let delay = Duration::from_millis(text.len() as u64 / 2).max(RESERVE_EVERY).max(took * 20);

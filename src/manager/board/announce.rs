@@ -139,7 +139,7 @@ impl Board {
     /// Returns `None` if the target's state is unknown. Also returns `None` if the target is up but
     /// still flapping after an announced outage, because that outage is treated as ongoing.
     pub(super) fn target_condition(&self, target: TargetNo, now: Wall) -> Option<TimedCondition> {
-        let timeline = self.verdicts.target(target);
+        let timeline = self.timelines.target(target);
         // Return `None` if the target is stale, unknown or unreachable.
         timeline.state().is_responding()?;
         let (state, since) = timeline.latest()?;
@@ -185,7 +185,7 @@ impl Board {
     /// target is down is ignored if the agent's latest probe succeeded, or if an outage of its
     /// uplink or of one of the target's dependencies could explain the failures.
     fn certain_state(&self, target: TargetNo) -> State {
-        let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
+        let states = self.plan.rows_of(target).map(|row| match self.timelines.row(row).state() {
             State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
             State::Down if self.may_have_other_cause(target, row) => State::Unknown,
             state => state,
@@ -212,7 +212,7 @@ impl Board {
     /// Returns whether an agent's failures to reach `target` could be explained by an outage of the
     /// agent's uplink, or of a target that `target` depends on.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
-        let since = self.verdicts.row(row).latest().map(|(_, since)| since);
+        let since = self.timelines.row(row).latest().map(|(_, since)| since);
         let anchors = self.anchors_for(row);
         let mut parents = self.plan.parents(target);
         self.may_be_down(anchors.iter().copied(), since)
@@ -231,7 +231,7 @@ impl Board {
     /// Returns whether the agent-target pairs in `rows` may all be down: at least one is being
     /// probed, and none has had a successful probe since the time `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
-        let is_probed = rows.clone().any(|row| match self.verdicts.row(row).state() {
+        let is_probed = rows.clone().any(|row| match self.timelines.row(row).state() {
             State::Stale => false,
             // Include a pair whose latest probe failed, even if there are too few failures yet to
             // declare the target down.
@@ -256,9 +256,9 @@ impl Board {
         } else {
             // Use the timelines as measured. Those from `FleetTimelines::row` mask failures while
             // the uplink is down, so they depend on the state that is being computed here.
-            let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
+            let mut states = anchors.iter().map(|row| self.timelines.measured[*row].state());
             let is_up = states.any(|state| state.is_responding() == Some(true));
-            (is_up, self.verdicts.uplink_down(agent))
+            (is_up, self.timelines.uplink_down(agent))
         };
         let uplink_down = &mut self.agents[agent].uplink_down;
         *uplink_down = if is_up { None } else { uplink_down.or(down_since) };
@@ -313,7 +313,7 @@ impl Board {
     pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {
-            let timeline = self.verdicts.row(row);
+            let timeline = self.timelines.row(row);
             let agrees = match condition {
                 Condition::Flapping => timeline.changes.len() > 1,
                 Condition::Down => timeline.state() == State::Down,

@@ -99,7 +99,7 @@ impl Board {
             return None;
         }
         for agent in AgentNo::all(&self.agents) {
-            let is_down = self.verdicts.uplink_down(agent).is_some();
+            let is_down = self.timelines.uplink_down(agent).is_some();
             let was_down = self.agents[agent].uplink_down.is_some();
             if !self.plan.anchors[agent].is_empty() && is_down != was_down {
                 return None;
@@ -162,7 +162,7 @@ impl Board {
         self.announce(SubjectIndex::PartialOutage(target), partly, now);
         self.update_failing(target);
 
-        if waits_for_backlog || is_held || self.verdicts.target(target).flapping(now).is_some() {
+        if waits_for_backlog || is_held || self.timelines.target(target).flapping(now).is_some() {
             self.dirty.targets.insert(target);
         }
         let days = self.plan.targets[target].rules.now.cert_days;
@@ -206,14 +206,14 @@ impl Board {
             let row = &mut self.rows[row_no];
             row.is_dirty = false;
             if let Some(timeline) = row.take_changed_timeline(now) {
-                self.verdicts.set_row(&self.plan, row_no, timeline);
+                self.timelines.set_row(&self.plan, row_no, timeline);
             }
             if let Some(at) = row.arm_stale_timer(now) {
                 self.dirty.stale.insert((at, row_no));
             }
         }
 
-        targets.extend(self.verdicts.update(&self.plan, now));
+        targets.extend(self.timelines.update(&self.plan, now));
         targets.extend(take_due(&mut self.dirty.steps, now));
         targets
     }
@@ -245,7 +245,7 @@ impl Board {
             let agents = board.agents.iter().map(|agent| (agent.announced, agent.uplink_down));
             let targets = board.targets.iter().map(|t| (t.announced, t.certificate, t.muted));
             let all = TargetNo::all(&board.targets);
-            let changes = all.map(|target| board.verdicts.target(target).changes.clone());
+            let changes = all.map(|target| board.timelines.target(target).changes.clone());
             (
                 (
                     board.last_sequence_numbers(),

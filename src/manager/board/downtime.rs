@@ -21,7 +21,7 @@ impl Board {
     /// Updates a target's gaps: the parts of its outages that don't count as downtime, such as
     /// unmeasured time and excluded maintenance windows.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
-        let timeline = self.verdicts.target(target);
+        let timeline = self.timelines.target(target);
         let known = &self.targets[target].gaps;
         if known.is_empty() && timeline.changes.iter().all(|(_, state)| !is_problem(*state)) {
             return;

@@ -31,7 +31,7 @@ const ENDED_MAX: usize = 64;
 /// backlogs.
 const OTHERS_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum number of finished outages kept in total for targets that have left the fleet.
-const LEFT_MAX: usize = 1_000;
+const REMOVED_OUTAGES_MAX: usize = 1_000;
 /// Maximum length of an event's text in bytes. The text may include input from an agent.
 const EVENT_LEN_MAX: usize = 2_000;
 
@@ -168,7 +168,8 @@ impl Board {
             }
         }
         self.removed_outages.retain(|(name, _)| name.as_str() != FORGOTTEN);
-        self.removed_outages.drain(..self.removed_outages.len().saturating_sub(LEFT_MAX));
+        self.removed_outages
+            .drain(..self.removed_outages.len().saturating_sub(REMOVED_OUTAGES_MAX));
 
         for (agent, since) in before.uplink_down {
             if let Some(agent) = self.agent_mut(&agent) {
@@ -230,7 +231,7 @@ impl Board {
     pub(super) fn correct_last_recovery(&mut self, target: TargetNo) {
         let known = &mut self.targets[target];
         let Some(recorded) = known.finished_outages.last_mut() else { return };
-        let outages = self.verdicts.target(target).outages();
+        let outages = self.timelines.target(target).outages();
         let Some(outage) = outages.iter().find(|outage| outage.contains(recorded.from)) else {
             return;
         };
@@ -257,7 +258,7 @@ impl Board {
         muted: &Muted<'_>,
     ) -> bool {
         let known = &self.targets[target];
-        let mut new = self.verdicts.target(target).outages();
+        let mut new = self.timelines.target(target).outages();
         new.retain(|outage| outage.until < Wall(u64::MAX) && !known.has_recorded(outage));
         let (certain, pending): (Vec<Span>, Vec<Span>) =
             new.into_iter().partition(|outage| self.is_certain(target, outage, now));
@@ -277,7 +278,7 @@ impl Board {
     fn is_certain(&self, target: TargetNo, outage: &Span, now: Wall) -> bool {
         // Treat an outage at the very start of the timeline as incomplete, because it may have
         // begun earlier.
-        let has_beginning = self.verdicts.target(target).changes[0].0 < outage.from;
+        let has_beginning = self.timelines.target(target).changes[0].0 < outage.from;
         let down_since = self.targets[target].announced_down();
         (has_beginning && !self.has_backlog(target, now))
             || down_since.is_some_and(|announced| announced < outage.until)
@@ -288,7 +289,7 @@ impl Board {
     /// flapping, or if this is its first evaluation since the fleet was loaded
     /// ([`AnnouncedTarget::is_new`]).
     fn is_suppressed(&self, target: TargetNo, outage: &Span) -> bool {
-        self.targets[target].is_new || self.verdicts.target(target).flapped_before(outage.from)
+        self.targets[target].is_new || self.timelines.target(target).flapped_before(outage.from)
     }
 
     /// Records a finished outage, and emits an event for it if it was never announced.
@@ -316,7 +317,7 @@ impl Board {
     /// If the target has recovered from its announced outage but is already down again, announces
     /// that recovery.
     pub(super) fn announce_previous_recovery(&mut self, target: TargetNo, now: Wall) {
-        let timeline = self.verdicts.target(target);
+        let timeline = self.timelines.target(target);
         if timeline.state() != State::Down || timeline.flapping(now).is_some() {
             return;
         }

@@ -126,7 +126,7 @@ pub struct Board {
     /// The targets that no agent probes, sorted by name.
     unassigned: Vec<UnassignedTarget>,
     plan: FleetLayout,
-    verdicts: FleetTimelines,
+    timelines: FleetTimelines,
     dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,

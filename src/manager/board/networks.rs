@@ -41,7 +41,7 @@ impl Board {
             return found;
         }
         for target in TargetNo::all(&self.targets) {
-            if self.verdicts.target(target).state().is_responding() != Some(true) {
+            if self.timelines.target(target).state().is_responding() != Some(true) {
                 continue;
             }
             let reaching: Vec<RowNo> =
@@ -77,7 +77,7 @@ impl Board {
 
     /// Returns whether the last known state of an agent-target pair is that the target responds.
     fn last_reached(&self, row: RowNo) -> bool {
-        let latest = self.verdicts.row(row).latest();
+        let latest = self.timelines.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))
     }
 

@@ -28,7 +28,7 @@ impl Board {
         target: TargetNo,
         now: Wall,
     ) -> (Option<TimedCondition>, Option<Wall>) {
-        if self.verdicts.target(target).state().is_responding() != Some(true) {
+        if self.timelines.target(target).state().is_responding() != Some(true) {
             return (None, None);
         }
         if self.rows_with_other_certificate(target).is_empty() {
@@ -39,7 +39,7 @@ impl Board {
 
         let known = &self.targets[target];
         let was_partial = known.partial_outage.is_some_and(|fact| !fact.is_fine());
-        let rows = self.plan.rows_of(target).map(|row| self.verdicts.row(row));
+        let rows = self.plan.rows_of(target).map(|row| self.timelines.row(row));
         let disagree_since = rows
             .clone()
             .filter(|row| row.state() == State::Down)
@@ -64,7 +64,7 @@ impl Board {
     /// the target has disconnected.
     pub(super) fn confirmed_partial_outage(&self, target: TargetNo) -> Option<TimedCondition> {
         let fact = self.targets[target].partial_outage?;
-        if self.verdicts.target(target).state().is_responding() != Some(true) {
+        if self.timelines.target(target).state().is_responding() != Some(true) {
             return None;
         }
         let is_confirmed = fact.is_fine()

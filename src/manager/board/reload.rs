@@ -112,7 +112,7 @@ impl Board {
                 .extend(removed.finished_outages.into_iter().map(|ended| (name.clone(), ended)));
         }
 
-        self.verdicts = FleetTimelines::new(&self.plan);
+        self.timelines = FleetTimelines::new(&self.plan);
         self.restore_announced();
         self.mark_all_dirty();
     }

@@ -123,7 +123,7 @@ impl Board {
     fn evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
         let row = &self.rows[index];
         let agent = &self.agents[self.plan.agents[index]];
-        let state = self.verdicts.row(index).state();
+        let state = self.timelines.row(index).state();
         let interval = row.current().interval.max(row.target.interval);
         // Don't wait for the first result of a heartbeat check, because its state is known as soon
         // as its agent has started.
@@ -153,14 +153,14 @@ impl Board {
     /// Returns whether a target is a heartbeat check that has had no check-in yet and has not
     /// missed a deadline.
     pub(super) fn is_waiting(&self, target: TargetNo) -> bool {
-        self.verdicts.target(target).state() == State::Unknown
+        self.timelines.target(target).state() == State::Unknown
             && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
     }
 
     /// Records when a target's state is lost (becomes stale or unknown) and when it is regained. A
     /// heartbeat check that is waiting for its job's first check-in doesn't count as lost.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
-        let state = self.verdicts.target(target).state();
+        let state = self.timelines.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
         let known = &mut self.targets[target];
         if is_lost {

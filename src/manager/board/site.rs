@@ -170,7 +170,7 @@ impl Board {
         let Some(row) = rows.min_by_key(|row| self.rows[*row].target.interval) else {
             return false;
         };
-        self.verdicts.measured[row].periods().any(|(period, state)| {
+        self.timelines.measured[row].periods().any(|(period, state)| {
             let gap = period.overlap(span).filter(|_| state == State::Stale);
             gap.is_some_and(|gap| gap.until.since(gap.from) >= span.until.since(span.from) / 2)
         })
@@ -192,7 +192,7 @@ impl Board {
             return true;
         }
         public_rows.any(|row| {
-            let timeline = &self.verdicts.measured[row];
+            let timeline = &self.timelines.measured[row];
             let mut periods =
                 timeline.periods().filter(|(period, _)| period.overlap(span).is_some());
             timeline.at(span.from).is_some_and(|state| state.is_responding() == Some(true))
@@ -239,7 +239,7 @@ impl Board {
             let span = Span { from, until: link.since };
             context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
         }
-        self.verdicts.add_anchors(&self.plan, index, &mut context);
+        self.timelines.add_anchors(&self.plan, index, &mut context);
         SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 

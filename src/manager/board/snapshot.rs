@@ -313,7 +313,7 @@ impl Board {
 
     fn row_status(&self, no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
         let row = &self.rows[no];
-        let timeline = self.verdicts.row(no);
+        let timeline = self.timelines.row(no);
         let state = timeline.state();
         let last = row.last.as_ref();
         RowStatus {
@@ -337,19 +337,19 @@ impl Board {
     }
 
     fn overall(&self, target: TargetNo, now: Wall) -> OverallStatus {
-        let timeline = self.verdicts.target(target);
+        let timeline = self.timelines.target(target);
         let state = timeline.state();
         let since = match timeline.latest() {
             Some((latest, since)) if latest == state => Some(since),
             _ => self
                 .plan
                 .rows_of(target)
-                .filter(|row| self.verdicts.row(*row).state() == state)
-                .filter_map(|row| self.rows[row].since(state, self.verdicts.row(row)))
+                .filter(|row| self.timelines.row(*row).state() == state)
+                .filter_map(|row| self.rows[row].since(state, self.timelines.row(row)))
                 .max(),
         };
         let has_down_row =
-            self.plan.rows_of(target).any(|row| self.verdicts.row(row).state() == State::Down);
+            self.plan.rows_of(target).any(|row| self.timelines.row(row).state() == State::Down);
         OverallStatus {
             state,
             since,

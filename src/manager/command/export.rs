@@ -47,21 +47,21 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(String::new())
 }
 
-/// Writes the records that fall within `window` and belong to the selected targets (`part`).
+/// Writes the records that fall within `window` and belong to the selected targets (`selection`).
 /// Unparsable records are skipped.
 fn write_records(
     data: &Path,
     fleet: &Fleet,
-    part: &Selection,
+    selection: &Selection,
     window: Span,
     out: &mut impl Write,
 ) -> Result<()> {
     let catalogue = fleet.catalogue();
     for (agent, id, dir) in replay::histories(data)? {
-        let is_agent_selected = part.has_agent(&agent)
+        let is_agent_selected = selection.has_agent(&agent)
             || catalogue
                 .targets()
-                .any(|target| catalogue.shows_agent(part, target, &agent, window));
+                .any(|target| catalogue.shows_agent(selection, target, &agent, window));
         if !is_agent_selected {
             continue;
         }
@@ -80,9 +80,9 @@ fn write_records(
             if let Body::Summary { of: summaries, .. } = &mut record.body {
                 summaries.retain(|sums| {
                     let from = clocks.manager_time(epoch, record.seq, sums.from);
-                    is_selected(&matcher, part, &sums.target, from)
+                    is_selected(&matcher, selection, &sums.target, from)
                 });
-            } else if !record.retain_targets(|name| is_selected(&matcher, part, name, at)) {
+            } else if !record.retain_targets(|name| is_selected(&matcher, selection, name, at)) {
                 return;
             }
 
@@ -106,11 +106,11 @@ fn write_records(
     Ok(())
 }
 
-/// Returns whether the selection `part` includes a record with this target name and time.
-fn is_selected(matcher: &Matcher, part: &Selection, name: &Name, at: Wall) -> bool {
+/// Returns whether `selection` includes a record with this target name and time.
+fn is_selected(matcher: &Matcher, selection: &Selection, name: &Name, at: Wall) -> bool {
     match matcher.find(name, at) {
-        Match::Target(target) => part.has_part(target, target.group_at(at)),
-        Match::Unassigned => part.matches((name, None)),
+        Match::Target(target) => selection.has_part(target, target.group_at(at)),
+        Match::Unassigned => selection.matches((name, None)),
         Match::Forgotten => false,
     }
 }

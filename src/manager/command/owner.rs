@@ -2,7 +2,7 @@
 //!
 //! Commands that access the data directory are re-executed as its [`Owner`]. The fleet file may
 //! belong to root, so commands that modify it keep running as root, and delegate only the
-//! operations in [`DEEDS`] to the owner.
+//! operations in [`DELEGATED_OPERATIONS`] to the owner.
 
 use crate::manager::command::{args, invite, keygen, menu, rehearse};
 use crate::manager::fleet_file;
@@ -11,7 +11,7 @@ use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files::{FileOperation, Owner};
 
 /// The file operations that root delegates to a child process that runs as another user.
-pub const DEEDS: &[FileOperation] = &[
+pub const DELEGATED_OPERATIONS: &[FileOperation] = &[
     control_socket::CONTROL_REQUEST,
     control_socket::SLOW_CONTROL_REQUEST,
     invite::DELETE_KEYS,

@@ -190,14 +190,14 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     }
 
     /// Iterates over the target's probe statistics, which are kept separately for each group that
-    /// the target has belonged to. Skips the groups that are not in the selection `part`.
+    /// the target has belonged to. Skips the groups that are not in `selection`.
     pub(super) fn counts<'r>(
         &'r self,
         target: &'r CatalogueTarget,
-        part: &'r Selection,
+        selection: &'r Selection,
     ) -> impl Iterator<Item = &'r C> {
         let selected =
-            self.counts.iter().filter(|(group, _)| part.has_part(target, group.as_ref()));
+            self.counts.iter().filter(|(group, _)| selection.has_part(target, group.as_ref()));
         selected.map(|(_, counts)| counts)
     }
 

@@ -209,7 +209,7 @@ struct HistoryReader {
     tail: Option<Tail>,
     /// The value of `Core::retroactive_corrections` at the last replay. If it has changed, the
     /// timestamps of past records have been corrected, so the histories must be replayed again.
-    retold: usize,
+    clock_corrections: usize,
     names: NameInterner,
     clocks: ClocksCache,
 }
@@ -220,12 +220,14 @@ impl HistoryReader {
     fn read(&mut self, core: &Core, trends: &Trends) -> Result<bool> {
         let fleet = core.fleet();
         let now = core.now();
-        let retold = core.retroactive_corrections.load(Ordering::Relaxed);
-        if retold == self.retold && trends.lock_data().past.is_current(&fleet, now) {
+        let clock_corrections = core.retroactive_corrections.load(Ordering::Relaxed);
+        if clock_corrections == self.clock_corrections
+            && trends.lock_data().past.is_current(&fleet, now)
+        {
             return self.read_new(core, trends, now);
         }
         self.reload(core, trends, fleet, now)?;
-        self.retold = retold;
+        self.clock_corrections = clock_corrections;
         Ok(true)
     }
 
@@ -323,11 +325,11 @@ impl HistoryWindow<Charts> {
         agent: Option<&Name>,
         by: Series,
         now: Wall,
-        part: &Selection,
+        selection: &Selection,
     ) -> Vec<Probes> {
         let mut all = vec![Probes::default(); by.size().1];
         let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
-        for counts in agents.flat_map(|agent| self.counts(target, agent, part)) {
+        for counts in agents.flat_map(|agent| self.counts(target, agent, selection)) {
             for (sum, probes) in all.iter_mut().zip(counts.probes(by, now)) {
                 sum.add(probes);
             }
@@ -345,19 +347,19 @@ impl HistoryWindow<Charts> {
         agent: Option<&Name>,
         by: Series,
         now: Wall,
-        part: &Selection,
+        selection: &Selection,
     ) -> Vec<Bar> {
         let has_saved_days = by == Series::Days && agent.is_none();
-        let days = if has_saved_days { self.days(target, now, part) } else { Days::new() };
+        let days = if has_saved_days { self.days(target, now, selection) } else { Days::new() };
         let bar_ms = by.size().0;
         let first = by.begins(now).0 / bar_ms;
         // Look up the state changes and the target's settings once, rather than for each of up to
         // 90 bars.
-        let changes = self.changes(target, agent, by.begins(now), part);
+        let changes = self.changes(target, agent, by.begins(now), selection);
         let scoped = self.scope.targets.get(target);
 
         let mut bars = Vec::with_capacity(by.size().1);
-        for (index, probes) in (first..).zip(self.probes(target, agent, by, now, part)) {
+        for (index, probes) in (first..).zip(self.probes(target, agent, by, now, selection)) {
             let span =
                 Span { from: Wall(index * bar_ms), until: Wall((index + 1) * bar_ms).min(now) };
             let uptime = match scoped {
@@ -384,27 +386,27 @@ impl HistoryWindow<Charts> {
         agent: Option<&Name>,
         days: u32,
         now: Wall,
-        part: &Selection,
+        selection: &Selection,
     ) -> Uptime {
-        self.uptime(target, agent, Span { from: now.before(DAY * days), until: now }, part)
+        self.uptime(target, agent, Span { from: now.before(DAY * days), until: now }, selection)
     }
 
     /// Returns the start of the earliest period in which the target is known to have been up, slow
     /// or down.
-    pub fn since(&self, target: &Name, part: &Selection) -> Option<Wall> {
-        let changes = self.changes(target, None, self.scope.read.from, part);
+    pub fn since(&self, target: &Name, selection: &Selection) -> Option<Wall> {
+        let changes = self.changes(target, None, self.scope.read.from, selection);
         changes.iter().find(|(_, state)| state.is_responding().is_some()).map(|(at, _)| *at)
     }
 
     /// Returns up to a year of daily probe counts, including days whose records have been deleted.
-    pub fn days(&self, target: &Name, now: Wall, part: &Selection) -> Days {
+    pub fn days(&self, target: &Name, now: Wall, selection: &Selection) -> Days {
         let first = Series::Days.begins(now).0 / Series::Days.size().0;
-        let counted = (first..).zip(self.probes(target, None, Series::Days, now, part));
+        let counted = (first..).zip(self.probes(target, None, Series::Days, now, selection));
         let counted: Days = counted.filter(|(_, bar)| bar.probes > 0).collect();
         let mut days = self.saved.days(target, counted.clone());
         // Keep a saved day only if the target belonged to the selected groups for the whole day,
         // because a day's counts can't be split.
-        let selected = self.selected_spans(target, part);
+        let selected = self.selected_spans(target, selection);
         days.retain(|day, _| selected.covers(day_span(*day)));
         for (day, probes) in counted {
             days.entry(day).or_insert(probes);

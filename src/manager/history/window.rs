@@ -87,21 +87,21 @@ pub struct HistoryWindow<C> {
     data: PathBuf,
 
     /// The replay state by agent name and ID. Several machines may have used the same name.
-    walks: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
+    replays: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
     /// For each agent with deleted records, the time of its oldest remaining record. The agent's
     /// history is only known to be complete from that time on.
     certain_from: BTreeMap<Name, Wall>,
     /// For each former agent name, the periods in which it was in use. The results from these
     /// periods are listed under the agent's new name.
     renamed_agents: HashMap<Name, Vec<Span>>,
-    /// All agent-target pairs, sorted. `plan` and `verdicts` refer to a pair by its index in this
+    /// All agent-target pairs, sorted. `plan` and `timelines` refer to a pair by its index in this
     /// list.
     rows: Vec<RowName>,
-    /// The number of agent-target pairs in `walks` when `rows` was last rebuilt. Pairs are never
+    /// The number of agent-target pairs in `replays` when `rows` was last rebuilt. Pairs are never
     /// removed, so a different count means that there are new ones.
     listed_row_count: Option<usize>,
     plan: FleetLayout,
-    verdicts: FleetTimelines,
+    timelines: FleetTimelines,
     /// Long-term statistics, which cover the time for which records have been deleted.
     pub saved: DailyStats,
     saved_sites: SavedSites,
@@ -133,19 +133,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             let state = AgentState::load(data, &agent)?;
             past.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
-            let mut walk = AgentReplay::new(&past.scope, &agent, &dir);
+            let mut agent_replay = AgentReplay::new(&past.scope, &agent, &dir);
             // Look up the agent's last run that ended before the window, because the window may
             // begin in the middle of a site outage.
             if let Some((epoch, end)) =
                 replay::last_end_before(&dir, &clocks, past.scope.read.from)?
             {
-                walk.site.add_earlier_run(epoch, end);
+                agent_replay.site.add_earlier_run(epoch, end);
             }
             replay::replay_period(&dir, &clocks, past.scope.replayed(), |epoch, record| {
-                walk.apply(&past.scope, &clocks, epoch, record, now);
-                on_record(&walk.matcher, &agent, (id, epoch), record);
+                agent_replay.apply(&past.scope, &clocks, epoch, record, now);
+                on_record(&agent_replay.matcher, &agent, (id, epoch), record);
             })?;
-            walk.flush(&past.scope, now);
+            agent_replay.flush(&past.scope, now);
 
             // Determine the oldest retained record only after the replay, because the manager may
             // delete old records at any time. A record that still exists now can't have been missed
@@ -154,11 +154,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 past.certain_from.insert(agent.clone(), from);
             }
             for (span, name) in
-                walk.matcher.agent_names().iter().filter(|(_, name)| **name != agent)
+                agent_replay.matcher.agent_names().iter().filter(|(_, name)| **name != agent)
             {
                 past.renamed_agents.entry(name.clone()).or_default().push(span);
             }
-            past.walks.entry(agent).or_default().insert(id, walk);
+            past.replays.entry(agent).or_default().insert(id, agent_replay);
         }
         Ok(past)
     }
@@ -173,20 +173,24 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         record: &Record,
         now: Wall,
     ) -> &Matcher {
-        let walks = self.walks.entry(agent.clone()).or_default();
-        let walk = walks
+        let replays = self.replays.entry(agent.clone()).or_default();
+        let agent_replay = replays
             .entry(id)
             .or_insert_with(|| AgentReplay::new(&self.scope, agent, &history_dir(&self.data, id)));
-        walk.apply(&self.scope, clocks, epoch, record, now);
-        &walk.matcher
+        agent_replay.apply(&self.scope, clocks, epoch, record, now);
+        &agent_replay.matcher
     }
 
     /// Brings all timelines up to `now`, recomputing only those that have new results or have gone
     /// stale.
     pub fn update_timelines(&mut self, now: Wall) {
         let mut changed = self.take_changed_rows(now);
-        let count =
-            self.walks.values().flat_map(BTreeMap::values).map(|walk| walk.rows.len()).sum();
+        let count = self
+            .replays
+            .values()
+            .flat_map(BTreeMap::values)
+            .map(|agent_replay| agent_replay.rows.len())
+            .sum();
         if self.listed_row_count != Some(count) {
             self.listed_row_count = Some(count);
             self.rebuild_rows();
@@ -199,18 +203,24 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let measured_at = now.min(self.scope.window.until);
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
-                self.verdicts.set_row(&self.plan, row, self.measured(&target, &agent, measured_at));
+                self.timelines.set_row(
+                    &self.plan,
+                    row,
+                    self.measured(&target, &agent, measured_at),
+                );
             }
         }
-        self.verdicts.update(&self.plan, now);
+        self.timelines.update(&self.plan, now);
     }
 
     /// Returns the agent-target pairs that have changed since the last call, and clears their dirty
     /// flags.
     fn take_changed_rows(&mut self, now: Wall) -> Vec<RowName> {
         let mut changed = Vec::new();
-        for (agent, walks) in &mut self.walks {
-            for (target, row) in walks.values_mut().flat_map(|walk| &mut walk.rows) {
+        for (agent, replays) in &mut self.replays {
+            for (target, row) in
+                replays.values_mut().flat_map(|agent_replay| &mut agent_replay.rows)
+            {
                 if row.take_changed(now) {
                     changed.push(RowName { target: target.clone(), agent: agent.clone() });
                 }
@@ -222,8 +232,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Rebuilds the list of agent-target pairs that have records or are configured, and resets
     /// their evaluated timelines.
     fn rebuild_rows(&mut self) {
-        let recorded = self.walks.iter().flat_map(|(agent, walks)| {
-            let targets = walks.values().flat_map(|walk| walk.rows.keys());
+        let recorded = self.replays.iter().flat_map(|(agent, replays)| {
+            let targets = replays.values().flat_map(|agent_replay| agent_replay.rows.keys());
             targets.map(|target| RowName { target: target.clone(), agent: agent.clone() })
         });
         let mut rows: Vec<RowName> = recorded.collect();
@@ -246,7 +256,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.rows.shrink_to_fit();
         let rows = self.rows.iter().map(|row| (&row.target, &row.agent));
         self.plan = FleetLayout::new(&self.fleet, catalogue, self.scope.read, rows);
-        self.verdicts = FleetTimelines::new(&self.plan);
+        self.timelines = FleetTimelines::new(&self.plan);
     }
 
     /// Returns the periods in which `target` was assigned to `agent`. If the agent that had this
@@ -268,8 +278,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the periods whose records were deleted by the manager or lost by `agent`.
     pub(super) fn missing_records(&self, agent: &Name) -> Spans {
-        let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
-        let mut periods: Vec<Span> = walks.flat_map(|walk| walk.site.lost_periods()).collect();
+        let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
+        let mut periods: Vec<Span> =
+            replays.flat_map(|agent_replay| agent_replay.site.lost_periods()).collect();
         periods.extend(
             self.certain_from.get(agent).map(|until| Span { from: Wall(0), until: *until }),
         );
@@ -291,30 +302,30 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     /// Iterates over one agent's probe statistics for a target. There is one item for each
-    /// combination of an agent history and a group in the selection `part`. An agent has several
+    /// combination of an agent history and a group in `selection`. An agent has several
     /// histories if several machines have used its name.
     pub(crate) fn counts<'w>(
         &'w self,
         target: &'w Name,
         agent: &'w Name,
-        part: &'w Selection,
+        selection: &'w Selection,
     ) -> impl Iterator<Item = &'w C> {
         let known = self.scope.catalogue.get(target).into_iter();
         known.flat_map(move |known| {
-            self.rows_of(target, agent).flat_map(move |row| row.counts(known, part))
+            self.rows_of(target, agent).flat_map(move |row| row.counts(known, selection))
         })
     }
 
-    /// Returns the periods in which the target was among those selected by `part`.
-    pub(crate) fn selected_spans(&self, target: &Name, part: &Selection) -> Spans {
-        self.scope.catalogue.get(target).map(|known| part.spans_of(known)).unwrap_or_default()
+    /// Returns the periods in which the target was among those selected by `selection`.
+    pub(crate) fn selected_spans(&self, target: &Name, selection: &Selection) -> Spans {
+        self.scope.catalogue.get(target).map(|known| selection.spans_of(known)).unwrap_or_default()
     }
 
     /// Returns the agent's replayed rows for the target, one per machine that has run under the
     /// name `agent`.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
-        let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
-        walks.filter_map(|walk| walk.rows.get(target).map(|row| &**row))
+        let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
+        replays.filter_map(|agent_replay| agent_replay.rows.get(target).map(|row| &**row))
     }
 
     fn row_no(&self, target: &Name, agent: &Name) -> Option<RowNo> {
@@ -339,17 +350,17 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         target: &Name,
         agent: Option<&Name>,
         since: Wall,
-        part: &Selection,
+        selection: &Selection,
     ) -> Cow<'_, [StateChange]> {
         let timeline = match agent {
-            Some(agent) => self.row_no(target, agent).map(|row| self.verdicts.row(row)),
-            None => self.plan.target_index(target).map(|no| self.verdicts.target(no)),
+            Some(agent) => self.row_no(target, agent).map(|row| self.timelines.row(row)),
+            None => self.plan.target_index(target).map(|no| self.timelines.target(no)),
         };
         let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
 
         let retained = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
         let complete_from = retained.copied().fold(self.scope.read.from, Wall::max);
-        let selected = self.selected_spans(target, part);
+        let selected = self.selected_spans(target, selection);
         if agent.is_some() || since >= complete_from {
             return restrict(Cow::Borrowed(changes), &selected);
         }
@@ -367,9 +378,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         target: &Name,
         agent: Option<&Name>,
         window: Span,
-        part: &Selection,
+        selection: &Selection,
     ) -> Uptime {
-        let changes = self.changes(target, agent, window.from, part);
+        let changes = self.changes(target, agent, window.from, selection);
         match self.scope.targets.get(target) {
             Some(scoped) => Uptime::new(window, &scoped.excluded, &changes),
             None => Uptime::default(),
@@ -378,14 +389,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the outages of a target as `agent` measured them, including those caused by a
     /// failure of the agent's internet connection or of a dependency.
-    pub fn measured_outages(&self, target: &Name, agent: &Name, part: &Selection) -> Vec<DownSpan> {
-        let row = self.row_no(target, agent).map(|row| &*self.verdicts.measured[row].changes);
+    pub fn measured_outages(
+        &self,
+        target: &Name,
+        agent: &Name,
+        selection: &Selection,
+    ) -> Vec<DownSpan> {
+        let row = self.row_no(target, agent).map(|row| &*self.timelines.measured[row].changes);
         let excluded = &self.scope.targets[target].excluded;
         let changes = Cow::Borrowed(row.map_or(&[][..], |changes| changes));
         Uptime::new(
             self.scope.window,
             excluded,
-            &restrict(changes, &self.selected_spans(target, part)),
+            &restrict(changes, &self.selected_spans(target, selection)),
         )
         .outages
     }
@@ -406,32 +422,39 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns how long the target was scheduled to be probed within the window, by `agent` or, if
     /// that is `None`, by any agent. Maintenance periods that are excluded from uptime are not
     /// counted.
-    pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>, part: &Selection) -> u64 {
-        self.scheduled(target, agent, part).without(&self.scope.targets[target].excluded).total_ms()
+    pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>, selection: &Selection) -> u64 {
+        self.scheduled(target, agent, selection)
+            .without(&self.scope.targets[target].excluded)
+            .total_ms()
     }
 
     /// Returns the periods within the window in which `agent` was scheduled to probe the target. If
-    /// `agent` is `None`, all agents count. The result is limited to the periods that `part`
+    /// `agent` is `None`, all agents count. The result is limited to the periods that `selection`
     /// selects.
-    pub(crate) fn scheduled(&self, target: &Name, agent: Option<&Name>, part: &Selection) -> Spans {
+    pub(crate) fn scheduled(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        selection: &Selection,
+    ) -> Spans {
         let mut scheduled = Vec::new();
         for name in self.agents_of(target) {
             if agent.is_some_and(|agent| agent != name) {
                 continue;
             }
             if let Some(row) = self.row_no(target, name) {
-                let spans = self.verdicts.measured[row].scheduled.iter();
+                let spans = self.timelines.measured[row].scheduled.iter();
                 scheduled.extend(spans.filter_map(|span| span.overlap(self.scope.window)));
             }
         }
-        Spans::new(scheduled).intersection(&self.selected_spans(target, part))
+        Spans::new(scheduled).intersection(&self.selected_spans(target, selection))
     }
 
     /// Returns the periods within the window in which the target was in the fleet or had results.
     ///
     /// If the target predates the recorded history of the fleet, the time at which it was added is
     /// unknown, so the time at which probing was first scheduled is used instead.
-    pub(crate) fn existed(&self, target: &Name, part: &Selection) -> Spans {
+    pub(crate) fn existed(&self, target: &Name, selection: &Selection) -> Spans {
         let catalogue = &self.scope.catalogue;
         let Some(known) = catalogue.get(target) else { return Spans::default() };
         let window = self.scope.window;
@@ -447,18 +470,18 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
         let first = spans.iter().map(|span| span.from).fold(catalogue.started(), Wall::min);
         spans.extend(known.lifetime().within(Span { from: first.max(window.from), ..window }));
-        Spans::new(spans).intersection(&part.spans_of(known))
+        Spans::new(spans).intersection(&selection.spans_of(known))
     }
 
     /// Returns up to [`OUTAGES_MAX`] outages within `window`, newest first. Only targets that are
-    /// in the selection `part` and accepted by `is_shown` are included.
+    /// in `selection` and accepted by `is_shown` are included.
     pub fn outages(
         &self,
         window: Span,
-        part: &Selection,
+        selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
     ) -> Vec<Outage> {
-        self.newest_outages(OUTAGES_MAX, window, part, is_shown)
+        self.newest_outages(OUTAGES_MAX, window, selection, is_shown)
     }
 
     /// Like [`HistoryWindow::outages`], but returns up to `limit` outages.
@@ -466,18 +489,18 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         &self,
         limit: usize,
         window: Span,
-        part: &Selection,
+        selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
     ) -> Vec<Outage> {
         let mut all: Vec<(DownSpan, &Name)> = Vec::new();
         for name in self.scope.targets.keys().filter(|name| is_shown(name)) {
-            let outages = self.uptime(name, None, window, part).outages;
+            let outages = self.uptime(name, None, window, selection).outages;
             all.extend(outages.into_iter().map(|outage| (outage, name)));
         }
         all.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
         all.truncate(limit);
         all.into_iter()
-            .map(|(outage, target)| self.describe_outage(outage, target, window, part))
+            .map(|(outage, target)| self.describe_outage(outage, target, window, selection))
             .collect()
     }
 
@@ -488,12 +511,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         outage: DownSpan,
         target: &Name,
         window: Span,
-        part: &Selection,
+        selection: &Selection,
     ) -> Outage {
         let DownSpan { from, until, ms } = outage;
         // Close an ongoing outage at the time when the target was removed.
         let until = until.or_else(|| {
-            let left = self.existed(target, part).within(window).last()?.until;
+            let left = self.existed(target, selection).within(window).last()?.until;
             (left < window.until).then_some(left)
         });
         let span = Span { from, until: until.unwrap_or(window.until) };
@@ -504,7 +527,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .collect();
 
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
-        let selected = self.selected_spans(target, part);
+        let selected = self.selected_spans(target, selection);
         let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| selected.contains(*at));
         let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(from.0));
         let cause = closest.map(|(_, failure)| failure.clone());
@@ -514,7 +537,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns whether `agent` saw the target down at any time during `span`.
     fn saw_down(&self, target: &Name, agent: &Name, span: Span) -> bool {
         let Some(row) = self.row_no(target, agent) else { return false };
-        self.verdicts.row(row).periods().any(|(period, state)| {
+        self.timelines.row(row).periods().any(|(period, state)| {
             state == State::Down && period.from < span.until && span.from < period.until
         })
     }
@@ -523,38 +546,44 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the availability of each site within `window`. Current sites come first, in the
     /// order of the fleet file, followed by former sites that were monitored during `window`. Each
-    /// report covers only the time during which the site belonged to `part`, the selected subset of
+    /// report covers only the time during which the site belonged to `selection`, the selected subset of
     /// the fleet.
-    pub(crate) fn sites(&self, window: Span, part: &Selection, now: Wall) -> Vec<SiteReport> {
+    pub(crate) fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
-            self.walks.keys().filter(|name| !current.contains(name)).collect();
+            self.replays.keys().filter(|name| !current.contains(name)).collect();
         former.sort();
 
-        let report = |name: &Name| self.site_report(name, window, part, now);
+        let report = |name: &Name| self.site_report(name, window, selection, now);
         let mut sites: Vec<SiteReport> = current.into_iter().map(report).collect();
         sites.extend(former.into_iter().map(report).filter(|site| site.uptime.known_ms > 0));
         sites
     }
 
-    fn site_report(&self, agent: &Name, window: Span, part: &Selection, now: Wall) -> SiteReport {
-        let periods = self.site_periods(agent, part);
+    fn site_report(
+        &self,
+        agent: &Name,
+        window: Span,
+        selection: &Selection,
+        now: Wall,
+    ) -> SiteReport {
+        let periods = self.site_periods(agent, selection);
         let periods = periods.without(&self.scope.catalogue.interruptions(agent));
         SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
     }
 
-    /// Returns the periods in which an agent's site belonged to the selection `part`.
+    /// Returns the periods in which an agent's site belonged to `selection`.
     ///
     /// A site belongs to a group only while its agent is a member of the group or probes one of the
     /// group's targets. Other periods are left out, because the same agent name may then have
     /// referred to another customer's site.
-    fn site_periods(&self, agent: &Name, part: &Selection) -> Spans {
-        if !part.has_only_groups() {
+    fn site_periods(&self, agent: &Name, selection: &Selection) -> Spans {
+        if !selection.has_only_groups() {
             return Spans::new(vec![Span::ALL]);
         }
-        let mut periods = Vec::from(self.scope.catalogue.membership(part, agent));
+        let mut periods = Vec::from(self.scope.catalogue.membership(selection, agent));
         for row in self.rows.iter().filter(|row| row.agent == *agent) {
-            let selected = self.selected_spans(&row.target, part);
+            let selected = self.selected_spans(&row.target, selection);
             periods.extend(self.expected_from(&row.target, agent).intersection(&selected).iter());
         }
         Spans::new(periods)
@@ -563,12 +592,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the timeline of an agent's site as of `now`. Periods whose records have been deleted
     /// are filled in from the saved timeline.
     pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
-        let Some(walks) = self.walks.get(agent) else { return SiteTimeline::default() };
-        let histories: Vec<&SiteRecords> = walks.values().map(|walk| &walk.site).collect();
+        let Some(replays) = self.replays.get(agent) else { return SiteTimeline::default() };
+        let histories: Vec<&SiteRecords> =
+            replays.values().map(|agent_replay| &agent_replay.site).collect();
         let timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
 
         let retained_from = self.certain_from.get(agent).copied().unwrap_or_default();
-        let ids: Vec<Id> = walks.keys().copied().collect();
+        let ids: Vec<Id> = replays.keys().copied().collect();
         self.saved_sites.complete(&ids, timeline, retained_from.max(self.scope.read.from))
     }
 
@@ -580,7 +610,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             Some(self.plan.agents[row])
         });
         if let Some(agent_no) = agent_no {
-            self.verdicts.add_anchors(&self.plan, agent_no, &mut context);
+            self.timelines.add_anchors(&self.plan, agent_no, &mut context);
         }
         if context.connected_at.is_some() {
             return context;
@@ -602,9 +632,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the timelines of all sites in the form in which they are saved.
     pub(super) fn sites_to_save(&self, now: Wall) -> SavedSites {
         let timelines = self
-            .walks
+            .replays
             .iter()
-            .filter_map(|(agent, walks)| Some((*walks.keys().next()?, self.site(agent, now))));
+            .filter_map(|(agent, replays)| Some((*replays.keys().next()?, self.site(agent, now))));
         SavedSites::new(timelines, now)
     }
 }

@@ -31,7 +31,7 @@ pub const SILENCES_MAX: usize = 1_000;
 /// for 25 years of daily maintenance.
 pub(crate) const EXCLUDED_MAX: usize = 10_000;
 /// The shortest allowed silence.
-const LASTING_MIN: Duration = Duration::from_secs(1);
+const DURATION_MIN: Duration = Duration::from_secs(1);
 /// The longest allowed silence.
 pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
 /// The maximum number of patterns listed in a message.
@@ -372,7 +372,7 @@ impl MutePeriod {
 /// Parses the duration of a silence, which must be between one second and [`DURATION_MAX`].
 pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
     match parse_human_duration(text) {
-        Ok(duration) if (LASTING_MIN..=DURATION_MAX).contains(&duration) => Ok(duration),
+        Ok(duration) if (DURATION_MIN..=DURATION_MAX).contains(&duration) => Ok(duration),
         _ => Err("expected a duration from 1s to 30d".to_string()),
     }
 }

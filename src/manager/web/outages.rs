@@ -28,7 +28,7 @@ const ENTRIES_MAX: usize = 50;
 /// Fails with status 503 while the history is still being read.
 pub fn within(
     view: &View,
-    part: &Selection,
+    selection: &Selection,
     is_shown: impl Fn(&Name) -> bool,
     window: Span,
 ) -> Result<Vec<Outage>> {
@@ -36,7 +36,7 @@ pub fn within(
     if !sums.is_complete {
         return Err(Reply::text(503, "the history is still being read"));
     }
-    Ok(sums.past.outages(window, part, is_shown))
+    Ok(sums.past.outages(window, selection, is_shown))
 }
 
 /// Returns the recent outages that the viewer may see. Public views omit causes and agents.

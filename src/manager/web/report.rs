@@ -66,13 +66,13 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     Ok(Reply::new(JSON, build(web, request, period, &patterns, &part)?.json()))
 }
 
-/// Builds the report for `period`. `part` holds the targets that `patterns` select.
+/// Builds the report for `period`. `selection` holds the targets that `patterns` select.
 fn build(
     web: &Web,
     request: &Request,
     period: ReportRequest,
     patterns: &[Pattern],
-    part: &Selection,
+    selection: &Selection,
 ) -> Result<Report> {
     let fleet = web.core.fleet();
     let mut wanted = period.for_customer(&fleet, patterns);
@@ -80,7 +80,7 @@ fn build(
         wanted.unobserved = rule;
     }
     let _guard = web.reading.lock().expect("the history lock is not poisoned");
-    Ok(report::build(web.core.data(), &fleet, wanted, part)?)
+    Ok(report::build(web.core.data(), &fleet, wanted, selection)?)
 }
 
 /// Returns a report request for the period given by `month`, or by `since` and `until`.

@@ -166,9 +166,9 @@ impl Resolver {
 
     /// Resets the timer that marks the cache entry for `address` as stale when its lookups keep
     /// failing. Only failures from now on count.
-    pub(crate) fn excuse_failures(&self, address: &HostPort) {
+    pub(crate) fn disregard_failures(&self, address: &HostPort) {
         if let Some(host) = dns_name(address) {
-            lock(&self.0.state).entry(host).excuse_failures(clock::mono());
+            lock(&self.0.state).entry(host).disregard_failures(clock::mono());
         }
     }
 

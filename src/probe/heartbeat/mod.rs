@@ -22,7 +22,7 @@ use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
-pub(crate) use tracker::Call;
+pub(crate) use tracker::CheckIn;
 use tracker::{Moment, SavedState, Tracker};
 
 /// The state of all heartbeat targets whose check-ins this process receives.
@@ -120,11 +120,11 @@ impl Inbox {
 
     /// Passes a job's check-in to the heartbeat with this secret. Returns `None` if there is no
     /// such heartbeat.
-    pub fn receive(&self, hash: SecretHash, call: Call) -> Option<Receipt> {
+    pub fn receive(&self, hash: SecretHash, check_in: CheckIn) -> Option<Receipt> {
         let mut table = lock(&self.table);
         let now = table.now();
         let entry = table.entries.get_mut(&hash)?;
-        entry.tracker.receive(call, now);
+        entry.tracker.receive(check_in, now);
         Some(Receipt { target: entry.target.clone(), has_news: entry.tracker.has_news() })
     }
 

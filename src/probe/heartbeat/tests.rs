@@ -22,7 +22,7 @@ fn open(data: &Path, targets: &[Target]) -> Inbox {
     inbox
 }
 
-fn call(inbox: &Inbox, secret: &str, call: Call) -> Option<String> {
+fn call(inbox: &Inbox, secret: &str, call: CheckIn) -> Option<String> {
     let receipt = inbox.receive(SecretHash::of(secret), call);
     inbox.save(SecretHash::of(secret));
     Some(receipt?.target.to_string())
@@ -36,13 +36,13 @@ fn result(inbox: &Inbox, secret: &str) -> String {
 fn the_state_follows_the_secret_through_swapped_names_and_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let inbox = open(dir.path(), &[target("backup", "a"), target("sync", "b")]);
-    assert_eq!(call(&inbox, "a", Call::Success).unwrap(), "backup");
-    assert_eq!(call(&inbox, "c", Call::Success), None);
+    assert_eq!(call(&inbox, "a", CheckIn::Success).unwrap(), "backup");
+    assert_eq!(call(&inbox, "c", CheckIn::Success), None);
 
     let swapped = [target("sync", "a"), target("backup", "b")];
     inbox.replace_targets(&swapped);
     assert_eq!([result(&inbox, "a"), result(&inbox, "b")], ["up", WAITING]);
-    assert_eq!(call(&inbox, "b", Call::Failure(Some(7))).unwrap(), "backup");
+    assert_eq!(call(&inbox, "b", CheckIn::Failure(Some(7))).unwrap(), "backup");
 
     let inbox = open(dir.path(), &swapped);
     assert_eq!([result(&inbox, "a"), result(&inbox, "b")], ["up", "the job reported exit code 7"]);
@@ -53,9 +53,9 @@ fn a_removed_heartbeat_leaves_nothing_behind() {
     let dir = tempfile::tempdir().unwrap();
     let targets = [target("backup", "a")];
     let inbox = open(dir.path(), &targets);
-    call(&inbox, "a", Call::Success);
+    call(&inbox, "a", CheckIn::Success);
     inbox.replace_targets(&[]);
-    assert_eq!(call(&inbox, "a", Call::Success), None);
+    assert_eq!(call(&inbox, "a", CheckIn::Success), None);
     assert_eq!(files::list_dir(&inbox.dir).unwrap(), Vec::<String>::new());
     inbox.replace_targets(&targets);
     assert_eq!(result(&inbox, "a"), WAITING);
@@ -67,7 +67,7 @@ fn a_failed_write_is_repeated_and_a_damaged_file_is_ignored() {
     let targets = [target("backup", "a")];
     let inbox = open(dir.path(), &targets);
     files::replace(&inbox.dir, b"a file in place of the directory").unwrap();
-    call(&inbox, "a", Call::Success);
+    call(&inbox, "a", CheckIn::Success);
     assert_eq!(result(&inbox, "a"), "up");
 
     files::remove(&inbox.dir).unwrap();

@@ -506,7 +506,7 @@ impl<T> PathMonitor<T> {
         if self.references.is_in_use() {
             is_guessing = false;
         } else if self.peers.are_all_probed() && !self.references.is_learning() {
-            is_guessing = self.peers.allow_guess();
+            is_guessing = self.peers.can_infer_outage();
         }
         self.report_findings(is_guessing);
         if self.held_count == 0 && self.lan.answered.is_some() && self.peers.are_all_probed() {

@@ -162,7 +162,7 @@ impl Peers {
 
     /// Returns whether the agent communicates with enough hosts to infer a network outage if they
     /// all stop responding.
-    pub fn allow_guess(&self) -> bool {
+    pub fn can_infer_outage(&self) -> bool {
         let mut private = Distinct::default();
         for address in self.addresses() {
             match address.scope {

@@ -325,16 +325,16 @@ fn records_written_during_a_sync_are_kept_once() {
         let (_disk, dir) = failing(dice.below(30));
         let index = empty_index(&dir);
         let mut appender = Appender::new(&dir, base(EPOCH, 1), 400);
-        let mut under_way = None;
+        let mut in_flight = None;
         let count = 1 + dice.below(20);
         for seq in 1..=count {
             let mut failed = write_through(&mut appender, &index, seq).is_err();
             if dice.once_in(3) {
-                failed |= match under_way.take() {
+                failed |= match in_flight.take() {
                     Some(job) => appender.end_sync(&job).is_err(),
                     None => {
-                        under_way = appender.begin_sync();
-                        under_way.iter().for_each(|job| _ = job.run());
+                        in_flight = appender.begin_sync();
+                        in_flight.iter().for_each(|job| _ = job.run());
                         false
                     }
                 };

@@ -458,9 +458,9 @@ impl Agent {
         update(&mut managers);
         let (run, _) = managers.origin_of(epoch);
         let floor = managers.acknowledged_by_all(run);
-        let under_way = managers.in_flight(run);
+        let in_flight = managers.in_flight(run);
         drop(managers);
-        self.recorder.spool.set_in_flight(run, under_way);
+        self.recorder.spool.set_in_flight(run, in_flight);
         if floor > 0 {
             self.recorder.spool.delete_through(run, floor);
         }

@@ -441,7 +441,7 @@ impl Receiver {
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| facts.event(change)).collect();
         let all = ended.clone();
-        ended.retain(|outage| self.has_missed(outage, &all, &events));
+        ended.retain(|outage| self.needs_own_entry(outage, &all, &events));
         events.extend(ended);
         for event in &mut events {
             if let Some(text) = texts.get(&event.subject) {
@@ -470,7 +470,12 @@ impl Receiver {
     /// Returns whether the receiver would miss the finished `outage` unless it gets its own entry
     /// in the message. `events` holds the message's other events, and `ended` holds all finished
     /// outages that are still unreported.
-    fn has_missed(&self, outage: &AlertEvent, ended: &[AlertEvent], events: &[AlertEvent]) -> bool {
+    fn needs_own_entry(
+        &self,
+        outage: &AlertEvent,
+        ended: &[AlertEvent],
+        events: &[AlertEvent],
+    ) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
             // `event` is about the same subject, but may report a different problem or a later
             // outage. If so, list this outage separately.

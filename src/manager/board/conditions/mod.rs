@@ -214,7 +214,7 @@ impl Board {
     /// reported on it since the manager started.
     fn answers(&self, target: TargetNo) -> Option<bool> {
         let is_reported = self.plan.rows_of(target).any(|row| self.rows[row].reported);
-        if is_reported { self.verdicts.target(target).state().is_responding() } else { None }
+        if is_reported { self.timelines.target(target).state().is_responding() } else { None }
     }
 
     /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
@@ -282,7 +282,7 @@ impl Board {
         let mut views = Vec::new();
         for row_no in self.plan.rows_of(target) {
             let row = &self.rows[row_no];
-            let state = self.verdicts.row(row_no).state();
+            let state = self.timelines.row(row_no).state();
             if row.last.is_some() || state != State::Unknown {
                 views.push(AgentView {
                     name: row.agent.clone(),

@@ -172,7 +172,7 @@ impl Play {
 impl Board {
     /// The timeline of a target.
     pub fn timeline(&self, target: &Name) -> Option<&Timeline> {
-        self.plan.target_index(target).map(|target| self.verdicts.target(target))
+        self.plan.target_index(target).map(|target| self.timelines.target(target))
     }
 
     /// Puts a fleet in force in which each agent probes these targets.

@@ -155,7 +155,7 @@ fn endless_outages_use_a_limited_amount_of_memory() {
         let board = &play.board;
         let row = board.rows[0].current().clone().finish();
         let (target, known) =
-            (board.verdicts.target(TargetNo(0)), &board.targets[0].finished_outages);
+            (board.timelines.target(TargetNo(0)), &board.targets[0].finished_outages);
         [row.changes.len(), target.changes.len(), known.len(), board.events.len()]
     };
     let full = kept(0..8);

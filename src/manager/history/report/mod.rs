@@ -187,20 +187,20 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
     build(data, fleet, request, &Selection::default())
 }
 
-/// Builds a report on the targets, groups and agents that `part` selects, from the histories in the
+/// Builds a report on the targets, groups and agents that `selection` selects, from the histories in the
 /// data directory `data`.
 pub(crate) fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
     request: ReportRequest,
-    part: &Selection,
+    selection: &Selection,
 ) -> Result<Report> {
     let window = request.period;
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
     let evaluated_at = scope.read.until;
     let mut past = HistoryWindow::read(data, fleet, scope, evaluated_at, |_, _, _, _| {})?;
     past.update_timelines(evaluated_at);
-    let accountant = Accountant::new(&past, part, evaluated_at);
+    let accountant = Accountant::new(&past, selection, evaluated_at);
 
     let catalogue = &past.scope.catalogue;
     let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
@@ -208,8 +208,8 @@ pub(crate) fn build(
     let mut targets = Vec::new();
     let mut groups: BTreeMap<Name, ReportStats> = BTreeMap::new();
     for known in listed.chain(removed) {
-        if let Some(target) = target_report(&past, &accountant, known, part) {
-            add_to_groups(&mut groups, &past, &accountant, known, &target, part);
+        if let Some(target) = target_report(&past, &accountant, known, selection) {
+            add_to_groups(&mut groups, &past, &accountant, known, &target, selection);
             targets.push(target);
         }
     }
@@ -217,22 +217,22 @@ pub(crate) fn build(
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
-    let mut sites = past.sites(window, part, evaluated_at);
+    let mut sites = past.sites(window, selection, evaluated_at);
     sites.retain(|site| {
         // Select sites by their group membership during the report's period, because an agent that
         // is in the group now may have been at another customer's site then.
-        let is_selected = if part.has_only_groups() {
-            catalogue.was_member(part, &site.name, window)
+        let is_selected = if selection.has_only_groups() {
+            catalogue.was_member(selection, &site.name, window)
         } else {
-            part.has_agent(&site.name)
+            selection.has_agent(&site.name)
         };
         is_selected || agents.contains(&site.name)
     });
     let mut deleted = past.deleted();
-    deleted.retain(|(agent, _)| part.has_agent(agent) || agents.contains(agent));
+    deleted.retain(|(agent, _)| selection.has_agent(agent) || agents.contains(agent));
     let mut pending = accountant.all_pending_agents(&targets);
     let has_missing_results = !pending.is_empty();
-    pending.retain(|agent| part.has_agent(&agent.name) || agents.contains(&agent.name));
+    pending.retain(|agent| selection.has_agent(&agent.name) || agents.contains(&agent.name));
     let maintenance = targets.iter().flat_map(|target| accountant.maintenance(target));
     Ok(Report {
         request,
@@ -240,7 +240,7 @@ pub(crate) fn build(
         until: window.until,
         groups: groups.into_iter().collect(),
         tags: totals_by_tag(&targets),
-        outages: list_outages(&past, &targets, part),
+        outages: list_outages(&past, &targets, selection),
         sites,
         deleted,
         partial_outages: accountant.all_partial_outages(&targets),
@@ -306,21 +306,21 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
 }
 
 /// Returns the report for `target`, or `None` if the target was never among those selected by
-/// `part` during the report's time window.
+/// `selection` during the report's time window.
 fn target_report(
     past: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
     target: &CatalogueTarget,
-    part: &Selection,
+    selection: &Selection,
 ) -> Option<TargetReport> {
     let Scope { window, catalogue, targets, .. } = &past.scope;
     let label = &target.label;
 
-    let last_selected = part.spans_of(target).within(*window).last()?;
+    let last_selected = selection.spans_of(target).within(*window).last()?;
     if !targets.contains_key(label) {
         return None;
     }
-    let existed = past.existed(label, part);
+    let existed = past.existed(label, selection);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
     // If the report ends now, include a target that was just added to the fleet file, even though
     // no manager has loaded it yet.
@@ -333,12 +333,14 @@ fn target_report(
     let group = target.group_at(end.before(Duration::from_millis(1)));
     // In a group's report, use the name that the target had while it was in the group, so as not to
     // reveal a name that another group gave it later.
-    let name = if part.has_only_groups() { target.name_in(group) } else { target.name() };
-    let (all, mut agents) = statistics(past, label, part);
+    let name = if selection.has_only_groups() { target.name_in(group) } else { target.name() };
+    let (all, mut agents) = statistics(past, label, selection);
     agents.retain(|(agent, _)| {
-        let took_part =
-            catalogue.predates(window.from) || !past.scheduled(label, Some(agent), part).is_empty();
-        took_part && (part.has_agent(agent) || catalogue.shows_agent(part, target, agent, *window))
+        let took_part = catalogue.predates(window.from)
+            || !past.scheduled(label, Some(agent), selection).is_empty();
+        took_part
+            && (selection.has_agent(agent)
+                || catalogue.shows_agent(selection, target, agent, *window))
     });
     let mut report = TargetReport {
         name: name.clone(),
@@ -359,14 +361,14 @@ fn target_report(
 fn statistics(
     past: &HistoryWindow<ProbeCounts>,
     target: &Name,
-    part: &Selection,
+    selection: &Selection,
 ) -> (ReportStats, Vec<(Name, ReportStats)>) {
-    let mut all = availability(past, target, None, part);
+    let mut all = availability(past, target, None, selection);
     let mut agents = Vec::new();
     for agent in past.agents_of(target) {
-        let mut numbers = availability(past, target, Some(agent), part);
-        numbers.uptime.outages = past.measured_outages(target, agent, part);
-        for counts in past.counts(target, agent, part) {
+        let mut numbers = availability(past, target, Some(agent), selection);
+        numbers.uptime.outages = past.measured_outages(target, agent, selection);
+        for counts in past.counts(target, agent, selection) {
             numbers.counted.merge(counts);
         }
         let certificates = past.rows_of(target, agent).filter_map(|row| row.certificate.as_deref());
@@ -385,11 +387,11 @@ fn availability(
     past: &HistoryWindow<ProbeCounts>,
     target: &Name,
     agent: Option<&Name>,
-    part: &Selection,
+    selection: &Selection,
 ) -> ReportStats {
     ReportStats {
-        uptime: past.uptime(target, agent, past.scope.window, part),
-        scheduled_ms: past.scheduled_ms(target, agent, part),
+        uptime: past.uptime(target, agent, past.scope.window, selection),
+        scheduled_ms: past.scheduled_ms(target, agent, selection),
         ..ReportStats::default()
     }
 }
@@ -402,11 +404,11 @@ fn add_to_groups(
     accountant: &Accountant<'_>,
     known: &CatalogueTarget,
     target: &TargetReport,
-    part: &Selection,
+    selection: &Selection,
 ) {
     let mut groups = HashSet::from([target.group.as_ref()]);
     for (span, group) in known.groups() {
-        if part.has_part(known, group) && target.existed.within(span).next().is_some() {
+        if selection.has_part(known, group) && target.existed.within(span).next().is_some() {
             groups.insert(group);
         }
     }
@@ -452,12 +454,13 @@ fn make_names_unique(targets: &mut [TargetReport]) {
 fn list_outages(
     past: &HistoryWindow<ProbeCounts>,
     targets: &[TargetReport],
-    part: &Selection,
+    selection: &Selection,
 ) -> Vec<Outage> {
     let by_label: HashMap<&Name, &TargetReport> =
         targets.iter().map(|target| (&target.label, target)).collect();
-    let mut outages = past
-        .newest_outages(usize::MAX, past.scope.window, part, |label| by_label.contains_key(label));
+    let mut outages = past.newest_outages(usize::MAX, past.scope.window, selection, |label| {
+        by_label.contains_key(label)
+    });
     for outage in &mut outages {
         let target = by_label[&outage.target];
         outage.target = target.name.clone();

@@ -29,7 +29,7 @@ impl FleetTarget {
     pub(super) fn visit_period_key(&mut self, keys: &mut Keys<'_, '_>) {
         let placeholder = Heartbeat::new(*PERIOD.start());
         let mut heartbeat = self.kind.heartbeat().copied().unwrap_or(placeholder);
-        keys.describe("the expected time between two calls");
+        keys.describe("the expected time between two check-ins");
         keys.duration("heartbeat", &mut heartbeat.period, PERIOD);
         self.address = Heartbeat::endpoint();
         self.kind = CheckKind::Heartbeat(heartbeat);
@@ -38,7 +38,9 @@ impl FleetTarget {
 
 /// Parses or serializes the `grace` key, which sets how late a check-in may be.
 pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat) {
-    keys.describe("how late a call may be; by default a tenth of the period, and at least 10 s");
+    keys.describe(
+        "how late a check-in may be; by default a tenth of the period, and at least 10 s",
+    );
     keys.duration("grace", &mut heartbeat.grace, GRACE);
 }
 

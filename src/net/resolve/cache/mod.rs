@@ -167,7 +167,7 @@ impl CachedName {
 
     /// Disregards the lookup failures so far, so that only failures from `now` on can make the
     /// cached addresses stale.
-    pub(super) fn excuse_failures(&mut self, now: Mono) {
+    pub(super) fn disregard_failures(&mut self, now: Mono) {
         self.unanswered_since = if self.is_pending() { Some(now) } else { None };
     }
 

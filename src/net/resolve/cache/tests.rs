@@ -151,7 +151,7 @@ fn excused_failures_and_names_without_addresses_are_not_stale() {
     }
     assert!(resolved.is_stale(at(50)) && !unresolved.is_stale(at(50)));
 
-    resolved.excuse_failures(at(50));
+    resolved.disregard_failures(at(50));
     look_up(&mut resolved, 51, 61, "Try again");
     assert!(!resolved.is_stale(at(61)));
 }

@@ -39,7 +39,7 @@ pub(super) struct Moment {
 
 /// The event that a monitored job reports when it checks in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Call {
+pub(crate) enum CheckIn {
     /// The job has started. This has no effect on the heartbeat's state.
     Start,
     Success,
@@ -141,18 +141,18 @@ impl Tracker {
         }
     }
 
-    pub fn receive(&mut self, call: Call, now: Moment) {
+    pub fn receive(&mut self, check_in: CheckIn, now: Moment) {
         let was_up = self.state.origin == Origin::Success && self.state.phase != Phase::Missed;
-        match call {
-            Call::Start => return,
-            Call::Success => self.start_period(Origin::Success, now),
-            Call::Failure(exit_code) => {
+        match check_in {
+            CheckIn::Start => return,
+            CheckIn::Success => self.start_period(Origin::Success, now),
+            CheckIn::Failure(exit_code) => {
                 self.start_period(Origin::Failure, now);
                 self.state.exit_code = exit_code;
                 self.has_unreported_failure = true;
             }
         }
-        self.has_news |= !was_up || call != Call::Success;
+        self.has_news |= !was_up || check_in != CheckIn::Success;
     }
 
     /// Advances to `now` and returns the failure to record, or `None` if the target is up.

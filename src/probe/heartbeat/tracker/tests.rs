@@ -79,12 +79,12 @@ impl Process {
                     self.pass(time);
                     self.restart();
                 }
-                "ok" => self.tracker.receive(Call::Success, self.now),
-                "fail" => self.tracker.receive(Call::Failure(Some(-3)), self.now),
-                "start" => self.tracker.receive(Call::Start, self.now),
+                "ok" => self.tracker.receive(CheckIn::Success, self.now),
+                "fail" => self.tracker.receive(CheckIn::Failure(Some(-3)), self.now),
+                "start" => self.tracker.receive(CheckIn::Start, self.now),
                 "fail+ok" => {
-                    self.tracker.receive(Call::Failure(None), self.now);
-                    self.tracker.receive(Call::Success, self.now);
+                    self.tracker.receive(CheckIn::Failure(None), self.now);
+                    self.tracker.receive(CheckIn::Success, self.now);
                 }
                 "clock+" => self.now.wall = self.now.wall.after(time),
                 "clock-" => self.now.wall = self.now.wall.before(time),
@@ -183,7 +183,7 @@ fn a_new_period_applies_to_the_last_call() {
 fn failures_say_what_happened() {
     let mut process = Process::start("1h", "10m");
     let mut texts = Vec::new();
-    for call in [Call::Success, Call::Failure(Some(2)), Call::Failure(None)] {
+    for call in [CheckIn::Success, CheckIn::Failure(Some(2)), CheckIn::Failure(None)] {
         process.tracker.receive(call, process.now);
         process.run_for(Duration::from_secs(7200));
         texts.push(process.tracker.poll(true, process.now).unwrap().text);

@@ -37,7 +37,7 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// Returns the compacted content of a segment, or `None` if it is unreadable or would shrink too
 /// little.
 ///
-/// `under_way` lists the ranges of records that were sent to managers but not yet acknowledged.
+/// `in_flight` lists the ranges of records that were sent to managers but not yet acknowledged.
 /// Those records are preserved, and no summary crosses the boundary of such a range, so each
 /// manager has either all or none of a summary's records.
 ///
@@ -45,8 +45,8 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// after an isolated failure preserves the time of recovery, but takes more space. `singles` limits
 /// how often this is done per target and time window. It must be less than 16, the number of
 /// entries that readers can keep in order.
-pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Option<String> {
-    let text = summarised(segment, under_way, singles).inspect_err(|error| {
+pub fn compact(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Option<String> {
+    let text = summarised(segment, in_flight, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
     });
     let bytes_max = segment.bytes.saturating_mul(SIZE_RATIO_MAX.0) / SIZE_RATIO_MAX.1;
@@ -67,10 +67,10 @@ pub fn shrink(path: &Path, text: &str) -> Result<()> {
     }
 }
 
-fn summarised(segment: &Segment, under_way: &[InFlight], singles: u32) -> Result<String> {
+fn summarised(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Result<String> {
     let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
     let mut compactor =
-        Compactor::new(&SegmentHeader { thinned: true, ..segment.base }, under_way, singles);
+        Compactor::new(&SegmentHeader { thinned: true, ..segment.base }, in_flight, singles);
     loop {
         match scanner.item()? {
             Item::Line(span, line) => compactor.take(span, line),
@@ -87,8 +87,8 @@ fn summarised(segment: &Segment, under_way: &[InFlight], singles: u32) -> Result
 
 /// Compacts the records in `lines` into summaries, in memory. Returns them as the text of a segment
 /// file whose header is `base`.
-pub fn summary(base: &SegmentHeader, lines: &[u8], under_way: &[InFlight]) -> String {
-    let mut compactor = Compactor::new(base, under_way, 0);
+pub fn summary(base: &SegmentHeader, lines: &[u8], in_flight: &[InFlight]) -> String {
+    let mut compactor = Compactor::new(base, in_flight, 0);
     for line in lines.split(|byte| *byte == b'\n') {
         if let Ok(span) = record::span(line) {
             compactor.take(span, line);
@@ -100,7 +100,7 @@ pub fn summary(base: &SegmentHeader, lines: &[u8], under_way: &[InFlight]) -> St
 
 struct Compactor<'u> {
     out: String,
-    under_way: &'u [InFlight],
+    in_flight: &'u [InFlight],
     /// The sequence number of the previous record.
     before: u64,
     singles: u32,
@@ -130,10 +130,10 @@ enum Piece {
 }
 
 impl<'u> Compactor<'u> {
-    fn new(base: &SegmentHeader, under_way: &'u [InFlight], singles: u32) -> Compactor<'u> {
+    fn new(base: &SegmentHeader, in_flight: &'u [InFlight], singles: u32) -> Compactor<'u> {
         Compactor {
             out: base.line(),
-            under_way,
+            in_flight,
             before: base.last,
             singles,
             failing: HashSet::new(),
@@ -142,11 +142,11 @@ impl<'u> Compactor<'u> {
     }
 
     fn take(&mut self, span: SeqSpan, line: &[u8]) {
-        if self.under_way.iter().any(|part| part.begins_or_ends_after(self.before)) {
+        if self.in_flight.iter().any(|part| part.begins_or_ends_after(self.before)) {
             self.flush();
         }
         self.before = span.seq;
-        let is_in_flight = self.under_way.iter().any(|part| part.contains(span.seq));
+        let is_in_flight = self.in_flight.iter().any(|part| part.contains(span.seq));
         match Record::parse(line).map(|record| record.body) {
             Ok(Body::Result(sample)) => {
                 // Don't summarise the first ping or DNS reply after a failure. The manager counts

@@ -59,14 +59,14 @@ fn results(rows: &[(&str, &str)]) -> Vec<(u64, Body)> {
     (0..length).flat_map(second).collect()
 }
 
-/// Summarises the oldest segment and reads it. `under_way` has two numbers for each manager: the
+/// Summarises the oldest segment and reads it. `in_flight` has two numbers for each manager: the
 /// last that it has acknowledged, and the last that it was sent.
-fn thinned(dir: &Path, index: &mut Index, under_way: &[(u64, u64)]) -> Vec<Record> {
+fn thinned(dir: &Path, index: &mut Index, in_flight: &[(u64, u64)]) -> Vec<Record> {
     let segment = index.oldest_uncompacted(None).unwrap().clone();
-    let under_way = under_way
+    let in_flight = in_flight
         .iter()
         .map(|(acknowledged, sent)| InFlight { acknowledged: *acknowledged, sent: *sent });
-    let text = summarised(&segment, &under_way.collect::<Vec<_>>(), 12).unwrap();
+    let text = summarised(&segment, &in_flight.collect::<Vec<_>>(), 12).unwrap();
     crate::sys::files::replace(&segment.path, text.as_bytes()).unwrap();
     index.mark_compacted(&segment, Some(&text)).unwrap();
     let (again, notes) = Index::open(dir, Depth::Everything).unwrap();
@@ -241,11 +241,11 @@ fn whatever_is_thinned_adds_up_to_the_same_totals() {
             .collect();
         let dir = tempfile::tempdir().unwrap();
         let mut index = written(dir.path(), &records);
-        let under_way = [0, 1].map(|_| {
+        let in_flight = [0, 1].map(|_| {
             let acknowledged = dice.below(count);
             (acknowledged, acknowledged + dice.below(20))
         });
-        let got = thinned(dir.path(), &mut index, &under_way);
+        let got = thinned(dir.path(), &mut index, &in_flight);
         let (mut next, mut replaced, mut summed) = (1, (0, 0), (0, 0));
         for record in got {
             let span = record.span();
@@ -257,7 +257,7 @@ fn whatever_is_thinned_adds_up_to_the_same_totals() {
                 continue;
             };
             let whole = |cursor: u64| cursor < span.first || cursor >= span.seq;
-            assert!(under_way.iter().all(|(from, to)| (*from..=*to).all(whole)));
+            assert!(in_flight.iter().all(|(from, to)| (*from..=*to).all(whole)));
             for (_, body) in was {
                 let Body::Result(sample) = body else {
                     panic!("{body:?} was summarised");

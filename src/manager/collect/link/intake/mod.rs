@@ -56,7 +56,7 @@ pub(super) struct Intake {
     unsynced: usize,
     /// Arrival times of the agent's recent keepalives and of its replies to configuration messages,
     /// for rate limiting.
-    beats: VecDeque<Mono>,
+    control_message_times: VecDeque<Mono>,
     names: NameInterner,
 }
 
@@ -71,7 +71,7 @@ impl Intake {
             lines: String::new(),
             sync_at: None,
             unsynced: 0,
-            beats: VecDeque::new(),
+            control_message_times: VecDeque::new(),
             names: NameInterner::default(),
         }
     }
@@ -133,9 +133,9 @@ impl Intake {
         // and `Epoch` messages accompany probe results, so they are exempt.
         if !matches!(message, Message::Now { .. } | Message::Epoch(_)) {
             let now = clock::mono();
-            self.beats.retain(|at| now.since(*at) < RATE_WINDOW);
-            self.beats.push_back(now);
-            if self.beats.len() > CONTROL_MESSAGES_MAX {
+            self.control_message_times.retain(|at| now.since(*at) < RATE_WINDOW);
+            self.control_message_times.push_back(now);
+            if self.control_message_times.len() > CONTROL_MESSAGES_MAX {
                 return Err(Error::new("the agent sends too many keepalives or replies"));
             }
         }

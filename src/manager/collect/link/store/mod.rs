@@ -28,7 +28,7 @@ const TEST_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const TEST_WRITE_BYTES: usize = 64 * 1024;
 
 /// An inventory of the records that an agent is known to hold.
-pub(super) struct Account {
+pub(super) struct HeldRecords {
     ranges: Vec<EpochRange>,
     /// The number of the agent's records that the manager has not stored yet.
     to_fetch: u64,
@@ -296,7 +296,7 @@ impl Inner {
     /// Returns the record ranges that the agent reports now, merged with those that it reported
     /// earlier. This fallback is used when a disk error prevents comparing the ranges with the
     /// stored history.
-    fn last_account(&self, status: &Status) -> Account {
+    fn last_account(&self, status: &Status) -> HeldRecords {
         let mut held = self.state.announced_epochs.clone();
         let mut listed = status.epochs.clone();
         for range in &mut listed {
@@ -305,6 +305,6 @@ impl Inner {
             range.last = range.last.max(before);
         }
         held.extend(listed);
-        Account { ranges: held, to_fetch: self.shown.to_fetch }
+        HeldRecords { ranges: held, to_fetch: self.shown.to_fetch }
     }
 }

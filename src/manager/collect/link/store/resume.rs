@@ -1,7 +1,7 @@
 //! Compares an agent's spool with the stored history, to detect lost records and to tell the agent
 //! where to resume.
 
-use super::{Account, Store, lock};
+use super::{HeldRecords, Store, lock};
 use crate::base::error::Result;
 use crate::manager::store::history::History;
 use crate::model::Epoch;
@@ -23,7 +23,7 @@ impl Store {
         &self,
         status: &Status,
         continuing: Option<Epoch>,
-    ) -> Result<Account> {
+    ) -> Result<HeldRecords> {
         let mut announced = self.link.announced_epochs();
         let mut ranges = status.epochs.clone();
         let mut unlisted = Vec::new();
@@ -64,7 +64,7 @@ impl Store {
         let surplus = unlisted.len().saturating_sub(UNLISTED_MAX);
         ranges.splice(0..0, unlisted.drain(surplus..));
         let to_fetch = self.with_history(|history| Ok(history.to_fetch(&ranges)))?;
-        Ok(Account { ranges, to_fetch })
+        Ok(HeldRecords { ranges, to_fetch })
     }
 
     /// Tells the agent where to resume each run in `new`, by sending the sequence number of the

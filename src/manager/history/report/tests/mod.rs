@@ -45,9 +45,9 @@ fn run(data: &Path, fleet: &Fleet, since: Wall, until: Wall) -> Result<Report> {
 }
 
 /// Reports on a part of the fleet, as of the end of `window`.
-fn run_selected(data: &Path, fleet: &Fleet, window: Span, part: &Selection) -> Report {
+fn run_selected(data: &Path, fleet: &Fleet, window: Span, selection: &Selection) -> Report {
     let request = ReportRequest::new(window, window.until, fleet.zone_of(None));
-    build(data, &Arc::new(fleet.clone()), request, part).unwrap()
+    build(data, &Arc::new(fleet.clone()), request, selection).unwrap()
 }
 
 fn history(data: &Path, id: u64, agent: &str) -> Writing {

@@ -351,24 +351,24 @@ impl Catalogue {
         all.filter_map(|(span, member)| Some((span, member.as_ref()?)))
     }
 
-    /// Returns whether a viewer may see that `agent` probed `target` during `period`. `part` is the
+    /// Returns whether a viewer may see that `agent` probed `target` during `period`. `selection` is the
     /// subset of the fleet that the viewer has access to.
     ///
     /// A viewer who is limited to a group sees only the agents that belonged to that group. If the
     /// group has no agents of its own, the viewer sees the agents that are in no group.
     pub(crate) fn shows_agent(
         &self,
-        part: &Selection,
+        selection: &Selection,
         target: &CatalogueTarget,
         agent: &Name,
         period: Span,
     ) -> bool {
-        if part.has_part(target, None) {
+        if selection.has_part(target, None) {
             return self.candidate_agents(target).contains(agent);
         }
         for (era, version) in target.eras() {
             let Some(span) = era.overlap(period) else { continue };
-            if version.is_forgotten || !part.has_part(target, version.group.as_ref()) {
+            if version.is_forgotten || !selection.has_part(target, version.group.as_ref()) {
                 continue;
             }
             let group = version.state.traits.group.iter();
@@ -387,9 +387,10 @@ impl Catalogue {
         false
     }
 
-    /// Returns whether, during `period`, `agent` was a member of any group in the selection `part`.
-    pub(crate) fn was_member(&self, part: &Selection, agent: &Name, period: Span) -> bool {
-        let mut selected = self.groups.keys().filter(|group| part.matches((agent, Some(*group))));
+    /// Returns whether, during `period`, `agent` was a member of any group in `selection`.
+    pub(crate) fn was_member(&self, selection: &Selection, agent: &Name, period: Span) -> bool {
+        let mut selected =
+            self.groups.keys().filter(|group| selection.matches((agent, Some(*group))));
         selected.any(|group| self.members(group, period).any(|member| member == agent))
     }
 
@@ -400,12 +401,12 @@ impl Catalogue {
         Spans::new(gaps.collect())
     }
 
-    /// Returns the periods in which `agent` belonged to any group that `part` selects. Periods that
+    /// Returns the periods in which `agent` belonged to any group that `selection` selects. Periods that
     /// `remove --with-data` has hidden are omitted.
-    pub(crate) fn membership(&self, part: &Selection, agent: &Name) -> Spans {
+    pub(crate) fn membership(&self, selection: &Selection, agent: &Name) -> Spans {
         let mut spans = Vec::new();
         for (group, members) in &self.groups {
-            if !part.matches((agent, Some(group))) {
+            if !selection.matches((agent, Some(group))) {
                 continue;
             }
             let from = self.forgotten_names.get(group).copied().unwrap_or_default();
