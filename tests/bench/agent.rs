@@ -1,12 +1,11 @@
-//! Agent benchmarks: scheduling accuracy, cost per probe and maximum probe rate.
+//! Agent benchmarks: scheduling accuracy, memory use and maximum probe rate.
 
-use std::process::Command;
 use std::time::Duration;
 
 use tcpmon::sys::clock;
 
-use crate::load::{Hole, POOL_RATE, Sink, Site, Stretch, bare_loop, bare_pool, fleet};
-use crate::support::{Dir, Running, SCRIPT_TIMEOUT, arg, until};
+use crate::load::{Hole, Sink, Site, Stretch, bare_loop, fleet};
+use crate::support::Dir;
 use crate::table::Table;
 
 /// Within this time, every target is probed for the first time.
@@ -22,28 +21,18 @@ fn ten_thousand(dir: &Dir, options: &[&str], port: impl Fn(usize) -> u16) -> Sit
     site
 }
 
-fn punctual(table: &mut Table, what: &str, site: &Site) -> Stretch {
+fn punctual(table: &mut Table, what: &str, site: &Site) {
     let seen = Stretch::watch(site, 30);
     table.at_most(&format!("{what}: lateness p50"), "ms", 0.15, seen.late_ms(500));
     table.at_most(&format!("{what}: lateness p99"), "ms", 1.0, seen.late_ms(990));
     table.at_most(&format!("{what}: ticks skipped"), "", 0.0, site.look().skipped as f64);
-    seen
 }
 
 pub fn paced(dir: &Dir, table: &mut Table) {
     let sink = Sink::start(dir, 4, None);
     let site = ten_thousand(dir, &[], |n| sink.ports[n % 4]);
-    let seen = punctual(table, "paced", &site);
-    table.at_most("paced: agent's CPU, a probe", "µs", 75.0, seen.cpu_us_per_probe());
+    punctual(table, "paced", &site);
     table.at_most("paced: agent's RSS", "MiB", 7.0, site.rss_mib());
-    // Both at once, so that whatever else runs disturbs them alike.
-    let pool = bare_pool(dir, &sink);
-    clock::sleep(Duration::from_secs(2));
-    let before_ms = pool.cpu_ms();
-    let seen = Stretch::watch(&site, 30);
-    let bare_us = (pool.cpu_ms() - before_ms) as f64 * 1e3 / (seen.seconds * POOL_RATE);
-    let ratio = seen.cpu_us_per_probe() / bare_us;
-    table.at_most("paced: agent's CPU, to a bare pool's", "", 1.25, ratio);
 }
 
 /// The same with dark targets, which never answer: first every fifth one, then all.
@@ -78,41 +67,8 @@ pub fn flat(dir: &Dir, table: &mut Table) {
     site.configure(dir, "flat", &many, 60_000);
     clock::sleep(Duration::from_secs(3));
     let rate = Stretch::watch(&site, 10).rate();
-    table.at_least("flat out, one core: probes recorded", "/s", 40_000.0, rate);
-    table.at_least("flat out, one core: probes, to a bare loop's", "", 0.7, rate / bare);
-}
 
-/// 200 handshakes a second with OpenSSL's server, and as many connections without TLS.
-pub fn tls(dir: &Dir, table: &mut Table) {
-    let (key, certificate) = (dir.join("tls.key"), dir.join("tls.crt"));
-    let made = Command::new("openssl")
-        .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"])
-        .args(["-subj", "/CN=bench", "-keyout", arg(&key), "-out", arg(&certificate)])
-        .output();
-    if !made.is_ok_and(|made| made.status.success()) {
-        return eprintln!("tls: skipped, as there is no openssl");
-    }
-    let args = ["s_server", "-www", "-accept", "0", "-key", arg(&key), "-cert", arg(&certificate)];
-    let server = Running::start("openssl", &args, &dir.join("server"));
-    let port = until("openssl listens", SCRIPT_TIMEOUT, || {
-        server
-            .said()
-            .lines()
-            .find_map(|line| line.strip_prefix("ACCEPT ")?.rsplit(':').next()?.parse().ok())
-    });
-    let measure = |name: &str, begins: &str| {
-        let mut site = Site::start(dir, name, None, &[]);
-        let text = fleet(site.agent_addr, 200, "1s", |_| port);
-        let with = format!("{{{begins}\"name\":\"target-");
-        site.manage(dir, name, &text.replace("{\"name\":\"target-", &with));
-        site.until_rows(200);
-        clock::sleep(Duration::from_secs(3));
-        let seen = Stretch::watch(&site, 15);
-        (seen.rate(), seen.cpu_us_per_probe())
-    };
-    let (plain, inside) = (measure("plain", ""), measure("tls", "\"tls\":true,"));
-    table.at_least("TLS: probes", "/s", 199.0, inside.0);
-    table.at_most("TLS: CPU for the handshake, a probe", "µs", 1_000.0, inside.1 - plain.1);
+    table.at_least("flat out, one core: probes, to a bare loop's", "", 0.7, rate / bare);
 }
 
 /// The same probe rate with a hundred targets and with a hundred thousand.

@@ -3,11 +3,11 @@
 use std::fs;
 use std::net::TcpStream;
 use std::process::Command;
-use std::time::Duration;
 
 use tcpmon::sys::clock;
 
-use crate::kinds::{BLACKBOX, PROBES_PER_SECOND, SECONDS, blackbox_cpu_us, free_address};
+use crate::compare::{add_ratio, alternate};
+use crate::kinds::{BLACKBOX, PROBES_PER_SECOND, SECONDS, WARM_UP, blackbox_cpu_us, free_address};
 use crate::load::{Site, Stretch};
 use crate::support::{Dir, MANAGER, NAME, Running, SCRIPT_TIMEOUT, arg, until};
 use crate::table::Table;
@@ -27,11 +27,12 @@ pub fn http(dir: &Dir, table: &mut Table) {
 
     for (scheme, address, goal) in [("http", plain, 0.17), ("https", secure, 0.33)] {
         let url = format!("{scheme}://{address}/");
-        let agent_us = agent_cpu_us(dir, scheme, &url);
-        let blackbox_us = blackbox_cpu_us(dir, MODULE, &url);
-        eprintln!("  CPU a probe: agent {agent_us:.0} µs, blackbox_exporter {blackbox_us:.0} µs");
-        let figure = format!("{}: CPU a probe, to blackbox_exporter's", scheme.to_uppercase());
-        table.at_most(&figure, "", goal, agent_us / blackbox_us);
+        let times =
+            alternate([&|round| agent_cpu_us(dir, &format!("{scheme}-{round}"), &url), &|_| {
+                blackbox_cpu_us(dir, MODULE, &url)
+            }]);
+        let figure = format!("{}: the agent, to blackbox_exporter", scheme.to_uppercase());
+        add_ratio(table, &figure, goal, times);
     }
 }
 
@@ -74,7 +75,7 @@ fn agent_cpu_us(dir: &Dir, name: &str, url: &str) -> f64 {
     );
     site.manage(dir, name, &fleet);
     site.until_rows(PROBES_PER_SECOND.into());
-    clock::sleep(Duration::from_secs(3));
+    clock::sleep(WARM_UP);
     let cpu_us = Stretch::watch(&site, SECONDS.into()).cpu_us_per_probe();
 
     let args = ["status", "--json", "--data", arg(&site.manager_data)];

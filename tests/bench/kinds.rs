@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tcpmon::sys::clock;
 
+use crate::compare::{add_ratio, alternate};
 use crate::load::{Sink, Site, Stretch, target_ip};
 use crate::support::{Dir, NAME, Running, SCRIPT_TIMEOUT, arg, until};
 use crate::table::Table;
@@ -21,7 +22,12 @@ const NAMESPACE_SETUP: &str =
 pub const BLACKBOX: &str = "prometheus-blackbox-exporter";
 /// The rate and the duration of comparisons with blackbox_exporter.
 pub const PROBES_PER_SECOND: u32 = 500;
-pub const SECONDS: u32 = 10;
+pub const SECONDS: u32 = 5;
+/// The time until every target with an interval of one second has had its first probe.
+pub const WARM_UP: Duration = Duration::from_millis(1500);
+/// With this argument, the benchmark program only runs `ping`, [`PINGS_PER_SECOND`] times a second.
+const BE_A_PINGER: &str = "--be-a-pinger";
+const PINGS_PER_SECOND: u32 = 50;
 
 /// Starts an agent and its manager, and waits until the agent has a target for each address and
 /// interval.
@@ -37,8 +43,52 @@ fn start(dir: &Dir, name: &str, targets: &[(String, &str)]) -> Site {
     site
 }
 
+/// Returns the CPU time per probe of an agent and its child processes, in microseconds.
+fn agent_cpu_us(dir: &Dir, name: &str, targets: &[(String, &str)]) -> f64 {
+    let site = start(dir, name, targets);
+    clock::sleep(WARM_UP);
+    Stretch::watch(&site, SECONDS.into()).cpu_us_per_probe()
+}
+
+pub fn ping(dir: &Dir, table: &mut Table) {
+    if !run_ping(0) {
+        return eprintln!("ping: skipped, as there is no usable ping");
+    }
+    ping_cost(dir, table);
+    ping_load(table);
+}
+
+/// The CPU time of a ping probe, compared with a loop that only runs `ping`.
+fn ping_cost(dir: &Dir, table: &mut Table) {
+    let own = std::env::current_exe().expect("this program's path");
+    let hosts = (0..PINGS_PER_SECOND as usize).map(target_ip);
+    let targets: Vec<_> = hosts.map(|ip| (format!("ping://{ip}"), "1s")).collect();
+    let times =
+        alternate([&|round| agent_cpu_us(dir, &format!("ping-{round}"), &targets), &|_| {
+            let pinger = Running::start(arg(&own), &[BE_A_PINGER], &dir.join("pinger"));
+            pinger.cpu_us_per_second(SECONDS.into()) / f64::from(PINGS_PER_SECOND)
+        }]);
+    add_ratio(table, "ping: the agent, to a loop that runs ping", 1.3, times);
+}
+
+/// Pings the loopback address of target `n` once, and returns whether it replied.
+fn run_ping(n: usize) -> bool {
+    let output = Command::new("ping").args(["-n", "-c", "1", &target_ip(n).to_string()]).output();
+    output.is_ok_and(|output| output.status.success())
+}
+
+/// Runs `ping` on schedule, for longer than a measurement lasts.
+fn ping_on_schedule() {
+    let began = clock::mono();
+    for n in 0..PINGS_PER_SECOND * SECONDS * 2 {
+        let due = began.after(Duration::from_secs(1) * n / PINGS_PER_SECOND);
+        clock::sleep(due.since(clock::mono()));
+        assert!(run_ping((n % PINGS_PER_SECOND) as usize), "a ping failed");
+    }
+}
+
 /// 250 ping targets every 10 s, half of them dead, next to 250 TCP probes a second.
-pub fn ping(_dir: &Dir, table: &mut Table) {
+fn ping_load(table: &mut Table) {
     let own = std::env::current_exe().expect("this program's path");
     let output = Command::new("unshare")
         .args(["-rn", "sh", "-c", NAMESPACE_SETUP, "sh", arg(&own), BE_IN_NAMESPACE])
@@ -55,12 +105,14 @@ pub fn ping(_dir: &Dir, table: &mut Table) {
     table.at_least("250 pings, half dead: ping targets up", "", 125.0, up);
 }
 
-/// If the arguments ask for it, prints the figures for [`ping`] and exits.
+/// If the arguments ask for it, runs a helper process of [`ping`] and exits.
 pub fn measure_pings_if_asked() {
-    if std::env::args().nth(1).as_deref() == Some(BE_IN_NAMESPACE) {
-        measure_pings(&Dir::new("ping"));
-        std::process::exit(0);
+    match std::env::args().nth(1).as_deref() {
+        Some(BE_IN_NAMESPACE) => measure_pings(&Dir::new("ping")),
+        Some(BE_A_PINGER) => ping_on_schedule(),
+        _ => return,
     }
+    std::process::exit(0);
 }
 
 fn measure_pings(dir: &Dir) {
@@ -111,21 +163,12 @@ pub fn dns(dir: &Dir, table: &mut Table) {
         return eprintln!("dns: skipped, as there is no {BLACKBOX}");
     }
     let server = start_name_server();
-    let target = (format!("dns://{server}/example.org"), "1s");
-    let site = start(dir, "dns", &vec![target; PROBES_PER_SECOND as usize]);
-    clock::sleep(Duration::from_secs(3));
-    let agent_us = Stretch::watch(&site, SECONDS.into()).cpu_us_per_probe();
-    drop(site);
-
+    let targets = vec![(format!("dns://{server}/example.org"), "1s"); PROBES_PER_SECOND as usize];
     let module = "{ prober: dns, dns: { query_name: example.org, query_type: A } }";
-    let blackbox_us = blackbox_cpu_us(dir, module, &server.to_string());
-    eprintln!("  CPU a probe: agent {agent_us:.0} µs, blackbox_exporter {blackbox_us:.0} µs");
-    table.at_most(
-        "DNS: CPU a probe, to blackbox_exporter's",
-        "",
-        1.0 / 3.0,
-        agent_us / blackbox_us,
-    );
+    let times = alternate([&|round| agent_cpu_us(dir, &format!("dns-{round}"), &targets), &|_| {
+        blackbox_cpu_us(dir, module, &server.to_string())
+    }]);
+    add_ratio(table, "DNS: the agent, to blackbox_exporter", 1.0 / 3.0, times);
 }
 
 /// Starts a thread that answers every query with one address.

@@ -2,7 +2,7 @@
 //! files, and the statistics of a running agent.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
+
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::Command;
@@ -179,16 +179,16 @@ pub fn fleet(
     interval: &str,
     port: impl Fn(usize) -> u16,
 ) -> String {
-    let mut text = format!(
-        r#"{{"agents":[{{"name":"{NAME}","address":"{agent}"}}],"defaults":{{"interval":"{interval}"}},"targets":["#
-    );
-    for n in 0..targets {
-        let comma = if n > 0 { "," } else { "" };
-        let (ip, port) = (target_ip(n), port(n));
-        let _ = write!(text, "{comma}\n{{\"name\":\"target-{n}\",\"address\":\"{ip}:{port}\"}}");
-    }
-    text.push_str("]}\n");
-    text
+    let targets = target_list(targets, port);
+    format!(
+        r#"{{"agents":[{{"name":"{NAME}","address":"{agent}"}}],"defaults":{{"interval":"{interval}"}},"targets":[{targets}]}}"#
+    )
+}
+
+/// Returns the targets of [`fleet`], separated by commas.
+pub fn target_list(count: usize, port: impl Fn(usize) -> u16) -> String {
+    let entry = |n| format!(r#"{{"name":"target-{n}","address":"{}:{}"}}"#, target_ip(n), port(n));
+    (0..count).map(entry).collect::<Vec<String>>().join(",\n")
 }
 
 /// A running agent, and its manager if there is one.

@@ -2,6 +2,7 @@
 //! its goal. Arguments select benchmarks: `make bench ARGS='paced flat'`.
 
 mod agent;
+mod compare;
 mod edits;
 mod fake;
 mod http;
@@ -11,6 +12,7 @@ mod manager;
 mod parts;
 mod support;
 mod table;
+mod tcp;
 mod web;
 
 use support::Dir;
@@ -19,14 +21,14 @@ use table::Table;
 type Measure = fn(&Dir, &mut Table);
 
 const PARTS: [(&str, Measure); 19] = [
+    ("tcp", tcp::tcp),
+    ("http", http::http),
+    ("dns", kinds::dns),
+    ("ping", kinds::ping),
     ("paced", agent::paced),
     ("dark", agent::dark),
     ("flat", agent::flat),
     ("growth", agent::growth),
-    ("tls", agent::tls),
-    ("http", http::http),
-    ("ping", kinds::ping),
-    ("dns", kinds::dns),
     ("parts", parts::parts),
     ("backlog", manager::backlog),
     ("latency", manager::latency),

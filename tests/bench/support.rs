@@ -108,14 +108,22 @@ impl Running {
         fs::read_to_string(&self.out).unwrap_or_default()
     }
 
-    /// The CPU time it has used; 0 where there is no `/proc`.
+    /// Returns the CPU time that the program and its finished children have used, or 0 without `/proc`.
     pub fn cpu_ms(&self) -> u64 {
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.child.id()));
         let stat = stat.unwrap_or_default();
-        // The name in parentheses may hold spaces; utime and stime are fields 14 and 15.
+        // The name in parentheses may hold spaces; the four CPU times are fields 14 to 17.
         let after = stat.rsplit_once(')').map_or("", |(_, after)| after);
-        let ticks = after.split_whitespace().skip(11).take(2);
+        let ticks = after.split_whitespace().skip(11).take(4);
         ticks.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * TICK_MS
+    }
+
+    /// Waits for `seconds`, and returns the microseconds of CPU time that were used per second.
+    pub fn cpu_us_per_second(&self, seconds: u64) -> f64 {
+        let before_ms = self.cpu_ms();
+        let began = clock::mono();
+        clock::sleep(Duration::from_secs(seconds));
+        (self.cpu_ms() - before_ms) as f64 * 1e3 / clock::mono().since(began).as_secs_f64()
     }
 
     /// A figure of `/proc/PID/status`, such as `VmHWM`, without its unit; else 0.

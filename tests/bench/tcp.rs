@@ -1,0 +1,64 @@
+//! The CPU time of a TCP probe, compared with a thread pool that only connects and closes.
+
+use std::fs;
+use std::time::Duration;
+
+use tcpmon::sys::clock;
+
+use crate::compare::{add_ratio, alternate};
+use crate::load::{POOL_RATE, Sink, Site, Stretch, bare_pool, fleet, target_list};
+use crate::support::{Dir, MANAGER, Running, SCRIPT_TIMEOUT, arg, until};
+use crate::table::Table;
+
+const TARGETS: usize = 10_000;
+/// The time until every target has had its first probe, which also waits for a greeting.
+const WARM_UP: Duration = Duration::from_secs(11);
+/// The length of one measurement, in which every target is probed once.
+const SECONDS: u64 = 10;
+
+pub fn tcp(dir: &Dir, table: &mut Table) {
+    let sink = Sink::start(dir, 4, None);
+    let [pool_us, agent_us, whole_us] = alternate([
+        &|_| pool_cpu_us(dir, &sink),
+        &|round| agent_cpu_us(dir, &format!("agent-{round}"), &sink),
+        &|round| whole_cpu_us(dir, &format!("whole-{round}"), &sink),
+    ]);
+    add_ratio(table, "TCP: the agent, to a bare pool", 1.15, [agent_us, pool_us]);
+    add_ratio(table, "TCP: manager with built-in agent, to a bare pool", 1.3, [whole_us, pool_us]);
+}
+
+fn pool_cpu_us(dir: &Dir, sink: &Sink) -> f64 {
+    let pool = bare_pool(dir, sink);
+    clock::sleep(Duration::from_secs(1));
+    pool.cpu_us_per_second(SECONDS) / POOL_RATE
+}
+
+/// Measures an agent that delivers its results to a manager in another process.
+fn agent_cpu_us(dir: &Dir, name: &str, sink: &Sink) -> f64 {
+    let mut site = Site::start(dir, name, None, &[]);
+    site.manage(dir, name, &fleet(site.agent_addr, TARGETS, "10s", |n| sink.ports[n % 4]));
+    site.until_rows(TARGETS as u64);
+    clock::sleep(WARM_UP);
+    Stretch::watch(&site, SECONDS).cpu_us_per_probe()
+}
+
+/// Measures a manager that probes, stores and evaluates in one process.
+fn whole_cpu_us(dir: &Dir, name: &str, sink: &Sink) -> f64 {
+    let config = dir.join(&format!("{name}.json"));
+    let data = dir.join(&format!("{name}-data"));
+    let targets = target_list(TARGETS, |n| sink.ports[n % 4]);
+    let text = format!(r#"{{"defaults":{{"interval":"10s"}},"targets":[{targets}]}}"#);
+    fs::write(&config, text).expect("write the fleet file");
+    let args = ["serve", "--config", arg(&config), "--data", arg(&data)];
+    let manager = Running::start(MANAGER, &args, &dir.join(name));
+    until("results are stored", SCRIPT_TIMEOUT, || data.join("history").exists().then_some(()));
+    clock::sleep(WARM_UP);
+    let cpu_us = manager.cpu_us_per_second(SECONDS) / POOL_RATE;
+
+    // Dividing by the scheduled rate is valid only if the probes were really made.
+    let args = ["export", "--data", arg(&data)];
+    let records = Running::start(MANAGER, &args, &dir.join("export")).wait();
+    assert!(records.matches(r#""ok":true"#).count() >= 2 * TARGETS, "results are missing");
+    assert!(!records.contains(r#""event":"skip""#), "probes were skipped");
+    cpu_us
+}
