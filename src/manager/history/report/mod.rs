@@ -342,6 +342,8 @@ fn target_report(
             && (selection.has_agent(agent)
                 || catalogue.shows_agent(selection, target, agent, *window))
     });
+    // Older releases didn't record changes of tags, so the tags at the migration apply to earlier periods.
+    let tagged_until = window.until.max(catalogue.started());
     let mut report = TargetReport {
         name: name.clone(),
         label: label.clone(),
@@ -349,7 +351,7 @@ fn target_report(
         ledger: accountant.ledger(label, &existed),
         existed,
         group: group.cloned(),
-        tags: target.tags_in(group).to_vec(),
+        tags: target.tags_in(group, tagged_until).to_vec(),
         all: ReportStats::default(),
         agents,
     };

@@ -102,6 +102,18 @@ fn finished_report(fleet: &Fleet, group: &str) -> Report {
 }
 
 #[test]
+fn only_tags_from_before_the_end_of_a_period_count() {
+    let tagged = |tag: &str| {
+        fleet_text("web w:80 acme").replace(r#""group""#, &format!(r#""tags":["{tag}"],"group""#))
+    };
+    let fleet =
+        loaded(&[(2_000, tagged("bronze")), (600, tagged("silver")), (400, tagged("gold"))]);
+    let totals = finished_report(&fleet, "acme").tags;
+    let tags: Vec<&str> = totals.iter().map(|(tag, _)| tag.as_str()).collect();
+    assert_eq!(tags, ["silver"]);
+}
+
+#[test]
 fn a_group_does_not_see_the_tags_from_after_a_move() {
     let tagged = |group: &str| {
         let tags = format!(r#""tags":["{group}-gold"],"group""#);

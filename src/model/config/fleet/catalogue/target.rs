@@ -118,9 +118,11 @@ impl CatalogueTarget {
         &self.last_in(group).state.name
     }
 
-    /// Returns the last tags that the target had while it was in `group`.
-    pub fn tags_in(&self, group: Option<&Name>) -> &[Name] {
-        &self.last_in(group).state.traits.tags
+    /// Returns the last tags that the target had in `group`, ignoring edits after `until`.
+    pub fn tags_in(&self, group: Option<&Name>, until: Wall) -> &[Name] {
+        let in_group = || self.remembered().filter(|version| version.group.as_ref() == group);
+        let version = in_group().rfind(|version| version.span.from <= until).or(in_group().next());
+        &version.unwrap_or(self.last_remembered()).state.traits.tags
     }
 
     /// Returns the address that was probed at the time `at`, and the expected state of its port.
