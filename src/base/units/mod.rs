@@ -352,6 +352,14 @@ pub fn format_latency(us: u64) -> String {
     }
 }
 
+/// Formats how long an incident lasted: `850ms`, `3.0s`, `45s`, `1m50s`, `8h3m12s`.
+pub(crate) fn format_incident_length(length: Duration) -> String {
+    match length.as_secs() {
+        0..60 => format_latency(length.as_micros() as u64),
+        seconds => format_duration(Duration::from_secs(seconds)),
+    }
+}
+
 /// Formats an age, rounded down to its largest unit: `4s`, `12m`, `3h`, `5d`.
 ///
 /// The age is capped at 9999 days, so the result has at most five characters.

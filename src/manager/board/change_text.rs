@@ -11,7 +11,7 @@ use super::live_row::latest_result;
 use super::sight::NOT_DELIVERING;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_duration, format_latency, micros};
+use crate::base::units::{format_duration, format_incident_length, format_latency, micros};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
@@ -136,7 +136,7 @@ impl Board {
             (_, Condition::Trouble) => format!("works again{after}"),
             _ => match self.describe_site_outage(agent, change, now) {
                 Some(causes) => {
-                    let lasted = format_duration(Duration::from_secs(change.counted().as_secs()));
+                    let lasted = format_incident_length(change.counted());
                     format!("is back after {lasted}: {causes}")
                 }
                 None => format!("connected{after}"),
@@ -203,7 +203,7 @@ pub fn describe_slow_criteria(
 /// ` after 30s slow` or `, after 30s down`.
 fn duration_suffix(change: &Change) -> String {
     let Change { was, is, .. } = change;
-    let lasted = format_latency(micros(change.counted()));
+    let lasted = format_incident_length(change.counted());
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
         _ if is.since < was.since => ", and has been all along".to_string(),

@@ -46,7 +46,7 @@ fn only_changes_of_a_link_make_events() {
             "agent attic away: refused",
             "agent attic connected after 20s",
             "agent attic away: closed by the agent",
-            "agent attic connected after 2m",
+            "agent attic connected after 2m49s",
             "agent attic cannot store results: disk full",
             "agent attic works again after 2.0s",
             "agent attic cannot resolve the names of 12 targets: no name server responds",

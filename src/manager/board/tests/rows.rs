@@ -79,7 +79,7 @@ fn packet_loss_makes_a_target_slow_if_the_fleet_file_says_so() {
             Some(10),
             vec![
                 "web slow from a: 1.0ms, packets lost in 20% of connections",
-                "web up from a after 20m slow",
+                "web up from a after 20m30s slow",
             ],
         ),
     ] {
@@ -112,7 +112,7 @@ fn while_a_target_flaps_only_its_next_outage_is_reported() {
     assert_eq!(play.announced(), [""; 0]);
     assert!(play.row(550, "a", "web").flapping);
     play.play(550, &"+".repeat(20));
-    assert_eq!(play.announced(), ["web up from a after 5m"]);
+    assert_eq!(play.announced(), ["web up from a after 5m30s"]);
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn an_exhausted_agent_causes_one_message_and_one_when_it_recovers() {
     scene.restart(200);
     scene.run(200..400, &[("a", "ss")]);
     scene.run(400..500, &[("a", "++")]);
-    assert_eq!(scene.told(), ["430 monitoring of db, web resumed after 4m"]);
+    assert_eq!(scene.told(), ["430 monitoring of db, web resumed after 4m39s"]);
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn an_agent_stays_away_until_its_results_arrive() {
     let text = "131 agent a connects, but its results do not arrive: cannot check db, web";
     assert_eq!(scene.told(), [text]);
     scene.run(421..600, &[("a", "++")]);
-    assert_eq!(scene.told(), ["440 agent a connected after 4m"]);
+    assert_eq!(scene.told(), ["440 agent a connected after 4m30s"]);
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn a_target_that_loses_its_last_agent_is_reported_until_it_gets_one() {
     scene.play.fleet.targets[1].agents = None;
     scene.play.show(500);
     scene.run(500..600, &[("a", "++")]);
-    assert_eq!(scene.told(), ["530 monitoring of web resumed after 6m"]);
+    assert_eq!(scene.told(), ["530 monitoring of web resumed after 6m40s"]);
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn a_slow_backlog_delays_the_return_only_briefly() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
     play.regain("a", E, 3, Some(PathState::default()));
     play.deliver(E, 110, answer(110), 305);
-    assert_eq!(play.about_agent(), ["agent a connected after 3m"]);
+    assert_eq!(play.about_agent(), ["agent a connected after 3m10s"]);
     play.deliver(E, 130, path_record(line_down(102, PathEvidence::Provider)), 400);
     play.deliver(E, 280, path_record(PathState::default()), 400);
     assert!(play.about_agent()[0].starts_with("agent a has caught up: its line was down"));
@@ -166,7 +166,7 @@ fn an_absence_without_a_recorded_cause_counts_only_if_the_site_is_the_sole_suspe
         let text = if is_outage {
             "agent a is back after 3m10s: the cause is unknown"
         } else {
-            "agent a connected after 3m"
+            "agent a connected after 3m10s"
         };
         assert_eq!(play.about_agent(), [text], "{what}");
     }
