@@ -253,6 +253,11 @@ fn targets_are_removed_unless_another_depends_on_them() {
     remove(&["nas", "db"]).code(0).stdout_has("fleet.json: nas, db removed");
     remove(&["nas"]).code(1).stderr_has("no target is named nas");
     remove(&["web"]).code(0);
+
+    let fleet =
+        r#"{"targets":["nas h:1"],"maintenance":[{"targets":["nas"],"weekly":"Sun 02:00-03:00"}]}"#;
+    fs::write(site.path("fleet.json"), fleet).unwrap();
+    remove(&["nas"]).code(1).stderr_has("nas: a maintenance window names it");
 }
 
 #[test]

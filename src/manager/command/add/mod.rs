@@ -601,6 +601,14 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
             }
         }
     }
+    for pattern in fleet.maintenance.iter().flat_map(|window| &window.targets) {
+        if selected.contains(pattern.as_str()) {
+            problems.push(format!(
+                "{}: a maintenance window names it; first delete that window from the fleet file, or remove the name from it",
+                pattern.as_str()
+            ));
+        }
+    }
     fail_on_problems(problems)?;
     Ok(removed)
 }
