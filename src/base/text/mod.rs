@@ -152,9 +152,12 @@ pub fn with_cause(message: &str, cause: &str) -> String {
 
 /// Hides a URL's credentials, path and query, which may contain a password or an API key.
 ///
-/// Returns `None` if `text` is not a URL.
+/// Returns `None` if `text` is neither a URL nor of the form `USER:PASSWORD@HOST`.
 pub(crate) fn redact_url(text: &str) -> Option<String> {
-    let (scheme, rest) = text.split_once("://")?;
+    let Some((scheme, rest)) = text.split_once("://") else {
+        let (credentials, host) = text.rsplit_once('@')?;
+        return credentials.contains(':').then(|| format!("…@{host}"));
+    };
     let (credentials, rest) = match rest.split_once('@') {
         Some((_, rest)) => {
             // Search for the last `@`, because a password may itself contain one.

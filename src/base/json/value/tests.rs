@@ -80,4 +80,6 @@ fn quoted_text_shows_invisible_characters_and_keeps_visible_ones() {
 #[test]
 fn a_quoted_url_hides_a_password_that_contains_an_at_sign() {
     assert_eq!(brief_text("http://me:a@b@host/c@d", ""), "http://…@host/…");
+    assert_eq!(brief_text("db=me:a@b@host:5432", ""), "…@host:5432");
+    assert_eq!(brief_text("me@example.org", ""), "me@example.org");
 }
