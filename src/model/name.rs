@@ -1,6 +1,6 @@
 //! Validated names of targets, agents, groups and receivers.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::str::FromStr;
@@ -29,6 +29,11 @@ impl Hash for Name {
 impl Name {
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// Parses a name from bytes that may not be valid UTF-8.
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Name, String> {
+        std::str::from_utf8(bytes).unwrap_or_default().parse()
     }
 }
 
@@ -68,12 +73,28 @@ impl QuickHash {
 }
 
 impl Hasher for QuickHash {
-    fn write(&mut self, mut bytes: &[u8]) {
-        while let Some((word, rest)) = bytes.split_first_chunk() {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        let Some(last_word) = bytes.last_chunk() else {
+            return self.mix(bytes.iter().fold(0, |word, byte| (word << 8) | u64::from(*byte)));
+        };
+        let mut rest = bytes;
+        while let Some((word, tail)) = rest.split_first_chunk() {
             self.mix(u64::from_le_bytes(*word));
-            bytes = rest;
+            rest = tail;
         }
-        self.mix(bytes.iter().fold(0, |word, byte| (word << 8) | u64::from(*byte)));
+        // The last eight bytes cover whatever is left over.
+        self.mix(u64::from_le_bytes(*last_word));
+    }
+
+    #[inline]
+    fn write_u8(&mut self, byte: u8) {
+        self.mix(byte.into());
+    }
+
+    #[inline]
+    fn write_usize(&mut self, number: usize) {
+        self.mix(number as u64);
     }
 
     fn finish(&self) -> u64 {
@@ -83,7 +104,7 @@ impl Hasher for QuickHash {
 
 /// Interns names, so that the many records of a target share one allocation.
 #[derive(Debug, Default)]
-pub struct NameInterner(HashSet<Name, BuildHasherDefault<QuickHash>>);
+pub struct NameInterner(HashMap<Box<[u8]>, Name, BuildHasherDefault<QuickHash>>);
 
 /// Maximum number of interned names. The limit is needed because an agent can send any number of
 /// distinct names.
@@ -96,12 +117,17 @@ impl NameInterner {
     ///
     /// Fails if `text` is not a valid [`Name`].
     pub fn name(&mut self, text: &str) -> Result<Name, String> {
+        self.intern(text.as_bytes())
+    }
+
+    /// Like [`NameInterner::name`], but needs no UTF-8 validation for a name that is already known.
+    pub(crate) fn intern(&mut self, text: &[u8]) -> Result<Name, String> {
         if let Some(known) = self.0.get(text) {
             return Ok(known.clone());
         }
-        let name: Name = text.parse()?;
+        let name = Name::from_bytes(text)?;
         if self.0.len() < NAMES_SEEN_MAX {
-            self.0.insert(name.clone());
+            self.0.insert(text.into(), name.clone());
         }
         Ok(name)
     }

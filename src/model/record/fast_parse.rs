@@ -24,7 +24,7 @@ pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
         close: number(rest, br#""close_us":"#, US_MAX),
     };
     let addr = match text(rest, br#""addr":""#) {
-        Some(addr) => Some(Box::new(addr.parse().ok()?)),
+        Some(addr) => Some(Box::new(std::str::from_utf8(addr).ok()?.parse().ok()?)),
         None => None,
     };
     // Skip the IP version, because the address implies it.
@@ -50,16 +50,17 @@ pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
 
 /// Consumes `key`, a string value and a comma, and returns the value. Escape sequences are not
 /// decoded, so the caller must reject a value that contains any.
-fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l str> {
+fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l [u8]> {
     let text = rest.strip_prefix(key)?;
     let (text, end) = text.split_at(text.iter().position(|byte| *byte == b'"')?);
-    let text = std::str::from_utf8(text).ok()?;
+
     *rest = end.strip_prefix(b"\",")?;
     Some(text)
 }
 
 /// Consumes `key`, a number no greater than `max`, and a comma. The key's length is a const
 /// parameter so that the comparison can be inlined.
+#[inline]
 fn number<const N: usize>(rest: &mut &[u8], key: &[u8; N], max: u64) -> Option<u64> {
     let digits = rest.strip_prefix(key)?;
     let (number, end) = leading_u64(digits)?;
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn it_reads_the_same_as_the_way_through_json_or_nothing() {
-        let names = &mut |name: &str| name.parse::<Name>();
+        let names = &mut Name::from_bytes;
         for line in LINES {
             let record = read(line.as_bytes(), names).expect(line);
             assert_eq!(Ok(record), record::parse_json(line.as_bytes(), names), "{line}");

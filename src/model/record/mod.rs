@@ -5,6 +5,7 @@
 //! A line begins with `{"seq":N,`, followed by `"first":N,` for a gap or summary, so the range can
 //! be read without parsing the rest. The last key, `c`, is the CRC-32 of all preceding bytes.
 
+mod digits;
 mod fast_parse;
 mod limits;
 mod summary;
@@ -14,6 +15,7 @@ use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use self::digits::{hex_digits, leading_u64};
 use crate::base::crc32::crc32;
 use crate::base::json::{self, Member, Value, at_most, read_member};
 use crate::base::keyword::words;
@@ -135,7 +137,7 @@ impl Record {
     /// Verifies and parses a record line. The trailing newline is optional.
     pub fn parse(line: &[u8]) -> Result<Record, Damage> {
         span(line)?;
-        Record::parse_unverified(line, &mut str::parse)
+        Record::parse_unverified(line, &mut Name::from_bytes)
     }
 
     /// Parses a line without verifying its checksum. `names` converts the target's name.
@@ -151,7 +153,7 @@ impl Record {
 
     /// Parses a line whose checksum has already been verified, interning target names in `seen`.
     pub fn parse_checked(line: &[u8], seen: &mut NameInterner) -> Result<Record, Damage> {
-        Record::parse_unverified(line, &mut |name| seen.name(name))
+        Record::parse_unverified(line, &mut |name| seen.intern(name))
     }
 
     /// Returns whether the record is about a selected target or about the agent as a whole. For a
@@ -322,10 +324,6 @@ pub fn verify(line: &[u8]) -> Result<(), Damage> {
     }
 }
 
-fn hex_digits(sum: u32) -> [u8; 8] {
-    std::array::from_fn(|i| b"0123456789abcdef"[(sum >> (28 - 4 * i)) as usize & 0xf])
-}
-
 /// Verifies a line's checksum and reads its range of sequence numbers, without parsing the rest.
 pub fn span(line: &[u8]) -> Result<SeqSpan, Damage> {
     verify(line)?;
@@ -360,20 +358,7 @@ pub fn extract_checksum(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[line.len() - CHECKSUM_LEN + 5..line.len() - 2]).into_owned()
 }
 
-/// Parses the decimal number at the start of `text`, and returns it with the remaining bytes.
-fn leading_u64(text: &[u8]) -> Option<(u64, &[u8])> {
-    let mut number = 0u64;
-    let mut rest = text;
-    while let [digit @ b'0'..=b'9', tail @ ..] = rest {
-        number = number.wrapping_mul(10).wrapping_add((digit - b'0').into());
-        rest = tail;
-    }
-    // Reject numbers of more than 19 digits, which could have overflowed a `u64`.
-    let digits = text.len() - rest.len();
-    (1..=19).contains(&digits).then_some((number, rest))
-}
-
-type NameParser<'n> = dyn FnMut(&str) -> Result<Name, String> + 'n;
+type NameParser<'n> = dyn FnMut(&[u8]) -> Result<Name, String> + 'n;
 
 /// Parses any record with the general JSON parser. Does not verify the checksum.
 fn parse_json(line: &[u8], names: &mut NameParser<'_>) -> Result<Record, String> {
@@ -419,7 +404,7 @@ fn parse_result(
         close: number("close_us", US_MAX)?,
     };
     Ok(Body::Result(Sample {
-        target: names(&read_member::<String>(fields, "target")?)?,
+        target: names(read_member::<String>(fields, "target")?.as_bytes())?,
         at,
         us: number("us", US_MAX)?.ok_or("us is missing")?,
         phases,

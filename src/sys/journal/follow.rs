@@ -6,7 +6,7 @@ use std::sync::Mutex;
 
 use crate::base::error::Result;
 use crate::model::record::{self, GapReason, Record, SeqSpan};
-use crate::model::{Epoch, Wall};
+use crate::model::{Epoch, Name, Wall};
 use crate::sys::files;
 use crate::sys::journal::index::Index;
 use crate::sys::journal::segment::{Item, Scanner, gap_line};
@@ -172,7 +172,7 @@ impl Follower {
 /// A gap or summary record that starts before `next` is replaced by a gap record for the rest of
 /// its range. A line with a valid checksum but invalid content is also replaced by a gap record.
 fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
-    let record = Record::parse_unverified(line, &mut str::parse).ok();
+    let record = Record::parse_unverified(line, &mut Name::from_bytes).ok();
     let record = record.filter(|record| record.span() == span);
     let (at, why) = match record {
         Some(_) if span.first >= next => {

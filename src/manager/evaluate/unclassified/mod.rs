@@ -119,6 +119,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 was_down |= way.fails.take().is_some();
             }
         }
+        if self.waiting.is_empty() && !was_down {
+            return;
+        }
         let is_about = |waiting: &Waiting<K, T>| {
             let Silence { distance: theirs, began: theirs_began, .. } = waiting.silence;
             waiting.is_open() && theirs <= distance && theirs_began <= began
