@@ -28,7 +28,7 @@ pub const CONFIG_IN_USE: &str = "--config FILE  the fleet file (default: the run
      then fleet.json in the current directory, then the file used last)";
 pub const DATA: &str = "--data DIR  the data directory, which holds the history (default: the \
      service's, or ~/.local/state/tcpmon/manager)";
-pub const INSECURE: &str = "--insecure  allow unencrypted links beyond loopback; anyone on the \
+pub const INSECURE: &str = "--insecure  allow keyless links beyond loopback; anyone on the \
      network path can read them and impersonate an agent";
 /// The options of every command that starts a manager.
 pub const MONITORING: &[&str] = &[
