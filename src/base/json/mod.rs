@@ -25,6 +25,7 @@ pub use reader::Kind;
 use reader::Reader;
 pub(crate) use value::parse_object;
 pub use value::{Member, Value, brief_text, parse};
+pub(crate) use writer::expand_exponent;
 pub use writer::{Object, array, object, quote, string};
 
 /// Maximum nesting depth of arrays and objects.

@@ -70,6 +70,26 @@ fn push_char(out: &mut String, char: char) {
     }
 }
 
+/// Rewrites a number that [`Object::f64`] wrote so that it has no exponent: `2.5e-6` becomes
+/// `0.0000025`.
+///
+/// This function only moves the decimal point, because std's float parser would add 20 KB to the
+/// program.
+pub(crate) fn expand_exponent(number: &str) -> String {
+    let Some((mantissa, exponent)) = number.split_once('e') else {
+        return number.to_string();
+    };
+    let sign = if mantissa.starts_with('-') { "-" } else { "" };
+    let digits = mantissa.replace(['-', '.'], "");
+    let places: usize = exponent.trim_start_matches('-').parse().unwrap_or_default();
+    if exponent.starts_with('-') {
+        format!("{sign}0.{}{digits}", "0".repeat(places.saturating_sub(1)))
+    } else {
+        // A positive exponent is at least 16, so none of the 17 possible digits is fractional.
+        format!("{sign}{digits:0<width$}", width = places + 1)
+    }
+}
+
 /// Appends the shortest text that parses back to `value`, or `null` if the value is not finite.
 fn push_f64(out: &mut String, value: f64) {
     let plain = value == 0.0 || (1e-5..1e16).contains(&value.abs());

@@ -76,3 +76,14 @@ fn floats_read_back_as_the_same_number() {
         assert_eq!(read, Some(value.to_bits()).filter(|_| value.is_finite()));
     }
 }
+
+#[test]
+fn expanding_an_exponent_gives_the_plain_decimal() {
+    for magnitude in [0.0, 0.25, 1e-6, 9.87654e-6, 5e-324, 1e16, 1e17 / 3.0, f64::MAX] {
+        for value in [magnitude, -magnitude] {
+            let mut number = String::new();
+            push_f64(&mut number, value);
+            assert_eq!(expand_exponent(&number), value.to_string());
+        }
+    }
+}

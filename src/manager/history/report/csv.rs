@@ -87,9 +87,7 @@ fn cell(value: Value<'_>) -> String {
     }
     match value.kind() {
         // Very small numbers have an exponent in JSON, so convert them to plain decimals.
-        Kind::Number(digits) if digits.contains('e') => {
-            digits.parse::<f64>().map(|number| number.to_string()).unwrap_or_default()
-        }
+        Kind::Number(digits) if digits.contains('e') => json::expand_exponent(digits),
         Kind::Number(digits) => digits.to_string(),
         Kind::Bool(flag) => flag.to_string(),
         _ => String::new(),
