@@ -143,6 +143,7 @@ pub(crate) mod in_root {
     }
 
     pub mod key {
+        pub use crate::base::crypto::base64_string as base64;
         pub use crate::model::key::*;
         pub use crate::model::key::{decode_secret as secret_from, id_from_public_key as id_of};
     }

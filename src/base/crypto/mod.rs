@@ -26,7 +26,7 @@ mod signature;
 mod x25519;
 
 pub use aead::{open, seal};
-pub use base64::{base64_decode, base64_encode};
+pub use base64::{base64_decode, base64_encode, base64_string};
 pub use curve::{P256, P384};
 pub use gcm::{gcm_open, gcm_seal};
 pub use hmac::{constant_time_eq, hkdf_expand, hmac, hmac_sha256};

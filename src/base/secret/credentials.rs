@@ -1,7 +1,7 @@
 //! The user name and password in a URL (RFC 3986, section 3.2.1).
 
 use super::Secret;
-use crate::base::crypto::base64_encode;
+use crate::base::crypto::base64_string;
 use crate::base::units::percent_decode_leniently;
 
 /// A URL of any scheme, split around its `user:password`.
@@ -53,9 +53,7 @@ impl Credentials {
     /// Returns the value of an `Authorization` or `Proxy-Authorization` header (RFC 7617).
     pub(crate) fn basic_authorization(&self) -> Secret {
         let pair = format!("{}:{}", self.user.expose(), self.password.expose());
-        let mut value = b"Basic ".to_vec();
-        base64_encode(pair.as_bytes(), &mut value);
-        Secret::new(String::from_utf8_lossy(&value))
+        Secret::new(format!("Basic {}", base64_string(pair.as_bytes())))
     }
 }
 

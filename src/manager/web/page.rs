@@ -11,12 +11,11 @@ use std::time::Duration;
 
 use super::query::Query;
 use super::{Result, View, Web};
-use crate::base::crypto::sha256;
+use crate::base::crypto::{base64_string, sha256};
 use crate::base::json::Field;
 use crate::base::text::escape_html;
 
 use crate::manager::display::locations::StateClass;
-use crate::model::key::base64;
 use crate::net::http::access::Grant;
 use crate::net::http::reply::{HTML, Reply};
 use crate::net::http::request::Request;
@@ -39,7 +38,7 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
 
 /// Returns the source expression that allows an inline style or script (CSP Level 3, section 2.3.1).
 pub fn hash_source(text: &str) -> String {
-    format!("'sha256-{}'", base64(&sha256(text.as_bytes())))
+    format!("'sha256-{}'", base64_string(&sha256(text.as_bytes())))
 }
 
 /// The rendered content of a page, without the surrounding document.

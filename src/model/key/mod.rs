@@ -13,7 +13,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::base::crypto::{
-    Hash, base64_decode, base64_encode, hkdf_expand, hmac_sha256, sha256, x25519_public,
+    Hash, base64_decode, base64_string, hkdf_expand, hmac_sha256, sha256, x25519_public,
     x25519_shared,
 };
 use crate::base::keyword::words;
@@ -60,7 +60,7 @@ impl Key {
     }
 
     pub fn secret_text(&self) -> String {
-        base64(&self.secret)
+        base64_string(&self.secret)
     }
 
     /// If this is a master key, derives the key for the agent `name`. If it is already an agent's
@@ -95,7 +95,7 @@ impl Key {
 
     /// Serializes the key as a line of a key file, including the newline.
     pub fn line(&self) -> String {
-        format!("{LINE_PREFIX} {} {}\n", self.attributes(), base64(&self.secret))
+        format!("{LINE_PREFIX} {} {}\n", self.attributes(), base64_string(&self.secret))
     }
 }
 
@@ -137,7 +137,7 @@ impl Identity {
 
     /// Serializes the identity, including its secret, as one line with a newline.
     pub fn line(&self) -> String {
-        format!("{} {}\n", self.id, base64(&self.secret))
+        format!("{} {}\n", self.id, base64_string(&self.secret))
     }
 }
 
@@ -169,12 +169,6 @@ pub fn id_from_public_key(public: &[u8; 32]) -> Id {
 /// Returns the first 64 bits of a digest as a big-endian integer, for use as a short identifier.
 pub fn first_64_bits(digest: &[u8; 32]) -> u64 {
     digest[..8].iter().fold(0, |id, b| id << 8 | u64::from(*b))
-}
-
-pub fn base64(bytes: &[u8]) -> String {
-    let mut text = Vec::new();
-    base64_encode(bytes, &mut text);
-    String::from_utf8_lossy(&text).into_owned()
 }
 
 /// Decodes a base64 secret. Returns `None` unless it is exactly 32 bytes long.

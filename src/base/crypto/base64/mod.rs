@@ -21,6 +21,13 @@ pub fn base64_encode(bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
+/// Returns the base64 encoding of `bytes`.
+pub fn base64_string(bytes: &[u8]) -> String {
+    let mut text = Vec::new();
+    base64_encode(bytes, &mut text);
+    String::from_utf8_lossy(&text).into_owned()
+}
+
 fn encode_group([first, second, third]: [u8; 3]) -> [u8; 4] {
     let word = u32::from_be_bytes([0, first, second, third]);
     [18, 12, 6, 0].map(|shift| encode_sextet((word >> shift) as u8 & 0x3f))

@@ -4,7 +4,7 @@
 //! Formatting is deterministic, so a retry sends the same bytes.
 
 use super::webhook_formats::title;
-use crate::base::crypto::base64_encode;
+use crate::base::crypto::base64_string;
 use crate::base::text;
 use crate::base::units::http_date;
 use crate::model::alert::{MailSettings, Mailbox, Notification, is_atom_char};
@@ -104,9 +104,7 @@ fn words(text: &str, is_plain: fn(char) -> bool) -> Vec<String> {
     while !rest.is_empty() {
         // Cut at a character boundary, because a character must not span two encoded words.
         let part = text::truncate(rest, ENCODED_WORD_BYTES_MAX);
-        let mut encoded = Vec::new();
-        base64_encode(part.as_bytes(), &mut encoded);
-        words.push(format!("=?utf-8?B?{}?=", String::from_utf8_lossy(&encoded)));
+        words.push(format!("=?utf-8?B?{}?=", base64_string(part.as_bytes())));
         rest = &rest[part.len()..];
     }
     words

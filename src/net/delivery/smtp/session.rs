@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::reply::{Malformed, Reply};
-use crate::base::crypto::base64_encode;
+use crate::base::crypto::base64_string;
 use crate::base::secret::{Credentials, HIDDEN};
 use crate::base::text;
 use crate::model::script::CertRule;
@@ -150,8 +150,7 @@ pub(super) fn plain_response(login: &Credentials) -> String {
     base64(&format!("\0{}\0{}", login.user.expose(), login.password.expose()))
 }
 
+/// Encodes text for the AUTH command.
 pub(super) fn base64(text: &str) -> String {
-    let mut encoded = Vec::new();
-    base64_encode(text.as_bytes(), &mut encoded);
-    String::from_utf8_lossy(&encoded).into_owned()
+    base64_string(text.as_bytes())
 }

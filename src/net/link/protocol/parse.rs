@@ -6,10 +6,11 @@ use super::{
     EPOCHS_MAX, EpochRange, Hello, HostUptime, Message, NOW_TARGETS_MAX, Offer, Open, PROBLEMS_MAX,
     ProvenHello, Status, TargetNow,
 };
+use crate::base::crypto::base64_string;
 use crate::base::json::{self, Field, Value, at_most, object, string};
 use crate::base::text::truncate;
 use crate::model::TEXT_LEN_MAX;
-use crate::model::key::{base64, decode_secret};
+use crate::model::key::decode_secret;
 use crate::model::record::{SEQ_MAX, US_MAX};
 
 /// Maximum number of bytes of an unknown message name to quote in an error.
@@ -69,7 +70,7 @@ impl Field for [u8; 32] {
     }
 
     fn write(&self, out: &mut String) {
-        string(out, &base64(self));
+        string(out, &base64_string(self));
     }
 }
 

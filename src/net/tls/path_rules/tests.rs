@@ -3,9 +3,8 @@
 
 use std::fmt::Write as _;
 
-use crate::base::crypto::{P256, sha256};
+use crate::base::crypto::{P256, base64_string, sha256};
 use crate::base::units::parse_utc;
-use crate::model::key::base64;
 use crate::net::tls::bytes;
 use crate::net::tls::der::SEQUENCE;
 use crate::net::tls::path::Chain;
@@ -258,7 +257,7 @@ fn made(words: &str, number: u8, is_last: bool) -> Vec<u8> {
 
 fn pem(certificates: &[Vec<u8>]) -> String {
     let pem = |der: &Vec<u8>| {
-        let text = base64(der);
+        let text = base64_string(der);
         let lines: Vec<&str> =
             (0..text.len()).step_by(64).map(|at| &text[at..text.len().min(at + 64)]).collect();
         format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
