@@ -212,6 +212,7 @@ mod loopback {
     use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
     use super::*;
+    use crate::base::text::hex;
 
     /// Maximum size of the file that holds the port and the token.
     const FILE_BYTES_MAX: usize = 256;
@@ -220,8 +221,7 @@ mod loopback {
         let operation = || format!("listen for {}", path.display());
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context(operation)?;
         let port = listener.local_addr().context(operation)?.port();
-        let token: String =
-            files::random_secret()?.iter().map(|byte| format!("{byte:02x}")).collect();
+        let token = hex::encode(&files::random_secret()?);
         files::replace(path, format!("{port} {token}\n").as_bytes())?;
         let accept =
             move || listener.accept().and_then(|(stream, _)| with_timeouts(stream, IO_TIMEOUT));

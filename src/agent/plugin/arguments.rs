@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::extra_opts;
 use super::getopt::{self, CommandLine, Word};
 use crate::base::keyword::words;
+use crate::base::text::hex;
 use crate::base::units::{Family, host_to_ascii, parse_seconds};
 use crate::sys::cli::{self, EarlyExit, Opt, Program, invalid_value_error};
 
@@ -385,6 +386,5 @@ fn parse_hex_escape(text: &[u8]) -> Option<u8> {
     let [b'\\', b'x', high, low, ..] = *text else {
         return None;
     };
-    let value = char::from(high).to_digit(16)? * 16 + char::from(low).to_digit(16)?;
-    Some(value as u8)
+    hex::decode_pair(high, low)
 }

@@ -5,6 +5,7 @@
 //! escapes the same characters in JSON's own syntax.
 
 pub mod encoding;
+pub(crate) mod hex;
 pub(crate) mod http;
 pub mod table;
 

@@ -1,14 +1,14 @@
 //! Percent-encoding (RFC 3986, section 2.1).
 
+use crate::base::text::hex;
+
 /// Decodes percent-encoding. Returns `None` for an invalid escape or invalid UTF-8.
 pub(crate) fn percent_decode(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();
     while let Some(byte) = rest.next() {
         if byte == b'%' {
-            let high = char::from(rest.next()?).to_digit(16)?;
-            let low = char::from(rest.next()?).to_digit(16)?;
-            bytes.push((high * 16 + low) as u8);
+            bytes.push(hex::decode_pair(rest.next()?, rest.next()?)?);
         } else {
             bytes.push(byte);
         }

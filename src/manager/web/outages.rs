@@ -9,7 +9,7 @@ use super::components::{format_elapsed, seen_by};
 use super::public_names::DisplayNames;
 use super::{Result, View, Web};
 use crate::base::crypto::sha256;
-use crate::base::text::escape_html;
+use crate::base::text::{escape_html, hex};
 use crate::base::units::timestamp;
 use crate::manager::history::window::Outage;
 use crate::model::config::Selection;
@@ -132,8 +132,8 @@ fn uuid_urn(text: &str) -> String {
     let mut bytes = sha256(text.as_bytes());
     bytes[6] = bytes[6] & 0x0f | 0x80;
     bytes[8] = bytes[8] & 0x3f | 0x80;
-    let hex: String = bytes[..16].iter().map(|byte| format!("{byte:02x}")).collect();
-    let [a, b, c, d, e] = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &hex[part]);
+    let digits = hex::encode(&bytes[..16]);
+    let [a, b, c, d, e] = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
     format!("urn:uuid:{a}-{b}-{c}-{d}-{e}")
 }
 

@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
+use crate::base::text::hex;
 use crate::manager::board::Event;
 use crate::manager::history::trends::Cached;
 use crate::model::Name;
@@ -154,7 +155,7 @@ fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
 
 fn pseudonym(name: &Name, manager: &Identity) -> Name {
     let bytes = manager.derive(&format!("public name of {name}"));
-    let digits: String = bytes[..6].iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(&bytes[..6]);
     format!("target-{digits}").parse().expect("a pseudonym is a valid name")
 }
 

@@ -8,6 +8,7 @@ pub mod preset;
 use std::time::Duration;
 
 use crate::base::keyword::words;
+use crate::base::text::hex;
 
 /// Default timeout for a probe that has a script.
 ///
@@ -98,18 +99,14 @@ pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
             Some(b't') => b'\t',
             Some(b'\\') => b'\\',
             Some(b'x') => {
-                let high = rest.next().and_then(hex_digit).ok_or(INVALID_ESCAPE)?;
-                let low = rest.next().and_then(hex_digit).ok_or(INVALID_ESCAPE)?;
+                let high = rest.next().and_then(hex::decode_digit).ok_or(INVALID_ESCAPE)?;
+                let low = rest.next().and_then(hex::decode_digit).ok_or(INVALID_ESCAPE)?;
                 high * 16 + low
             }
             _ => return Err(INVALID_ESCAPE.to_string()),
         });
     }
     Ok(bytes)
-}
-
-fn hex_digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).map(|digit| digit as u8)
 }
 
 /// Escapes backslashes, invalid UTF-8, and control characters other than CR, LF and tab. This is
@@ -138,7 +135,8 @@ fn push_hex(text: &mut String, bytes: &[u8]) {
 
 #[cfg(test)]
 pub fn unhex(text: &str) -> Result<Vec<u8>, String> {
-    let digits: Option<Vec<u8>> = text.bytes().filter(|b| *b != b' ').map(hex_digit).collect();
+    let digits: Option<Vec<u8>> =
+        text.bytes().filter(|b| *b != b' ').map(hex::decode_digit).collect();
     let digits = digits.ok_or("expected hex digits")?;
     Ok(digits.chunks_exact(2).map(|p| p[0] << 4 | p[1]).collect())
 }

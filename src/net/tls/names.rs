@@ -3,6 +3,7 @@
 use super::der::{SEQUENCE, first_with_tag};
 use super::x509::{DNS_NAME, IP_ADDRESS, X509, attributes};
 use crate::base::crypto::sha256;
+use crate::base::text::hex;
 
 // The ASN.1 tags of the `GeneralName` variants, which identify the kind of a name in a certificate.
 const MAIL_ADDRESS: u8 = 0x81;
@@ -22,7 +23,7 @@ pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
     let hosts = own.names().filter(|(kind, _)| *kind == DNS_NAME);
     let hosts = hosts.map(|(_, name)| String::from_utf8_lossy(name).into_owned());
     Some([
-        ("fingerprint_sha256", sha256(certificate).map(|byte| format!("{byte:02x}")).concat()),
+        ("fingerprint_sha256", hex::encode(&sha256(certificate))),
         ("issuer", format_name(own.issuer)),
         ("subject", format_name(own.subject)),
         ("subjectalternative", hosts.collect::<Vec<_>>().join(",")),

@@ -1,0 +1,20 @@
+//! Converts between bytes and hexadecimal digits.
+
+/// Encodes each byte as two lowercase digits.
+pub(crate) fn encode(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(2 * bytes.len());
+    for byte in bytes {
+        text += &format!("{byte:02x}");
+    }
+    text
+}
+
+/// Returns the value of an uppercase or lowercase digit, or `None` for any other character.
+pub(crate) fn decode_digit(digit: u8) -> Option<u8> {
+    char::from(digit).to_digit(16).map(|value| value as u8)
+}
+
+/// Returns the byte that two digits encode, or `None` if either character is not a digit.
+pub(crate) fn decode_pair(high: u8, low: u8) -> Option<u8> {
+    Some(decode_digit(high)? * 16 + decode_digit(low)?)
+}
