@@ -30,23 +30,25 @@ pub(crate) fn percent_decode_leniently(text: &str) -> Option<String> {
 /// Percent-encodes every byte that is not visible ASCII, because such bytes can't appear in an HTTP
 /// request line. Other bytes are unchanged.
 pub(crate) fn encode_non_ascii(bytes: &[u8]) -> String {
-    let mut output = String::new();
-    for &byte in bytes {
-        if byte.is_ascii_graphic() {
-            output.push(char::from(byte));
-        } else {
-            output += &format!("%{byte:02X}");
-        }
-    }
-    output
+    encode_except(bytes, u8::is_ascii_graphic)
 }
 
 /// Percent-encodes text for use in a path or query.
 pub fn percent_encode(text: &str) -> String {
+    encode_except(text.as_bytes(), is_unreserved)
+}
+
+/// Returns whether a byte may appear unencoded in every part of a URL (RFC 3986, section 2.3).
+fn is_unreserved(byte: &u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"-._~".contains(byte)
+}
+
+/// Percent-encodes every byte for which `is_literal` returns `false`.
+fn encode_except(bytes: &[u8], is_literal: fn(&u8) -> bool) -> String {
     let mut output = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            output.push(char::from(byte));
+    for byte in bytes {
+        if is_literal(byte) {
+            output.push(char::from(*byte));
         } else {
             output += &format!("%{byte:02X}");
         }
