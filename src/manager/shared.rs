@@ -2,7 +2,7 @@
 //! active fleet, the `Board` of target states and the event log. [`crate::manager::runtime`] starts
 //! the threads.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicUsize;
@@ -98,7 +98,7 @@ pub struct Shared {
     /// Serializes changes to the silences.
     muting: Mutex<()>,
     /// All histories, including those of agents that left the fleet.
-    pub histories: Mutex<BTreeMap<Id, HistorySlot>>,
+    pub histories: Mutex<HashMap<Id, HistorySlot>>,
     pub syncers: Arc<Pool>,
     /// Serializes deletions from the histories.
     pub retaining: Mutex<()>,

@@ -4,7 +4,7 @@
 //! This module records when each target loses and regains its state, and collects the evidence from
 //! which [`diagnose`] determines the cause and the grace period before it is reported.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use super::LinkState;
@@ -269,14 +269,14 @@ impl Board {
 
     /// Describes, for each agent, how many targets it can't check and why. Causes that are already
     /// reported as a problem of the agent itself are omitted.
-    pub(super) fn blindness_notes(&self, now: Wall) -> BTreeMap<&Name, Vec<String>> {
+    pub(super) fn blindness_notes(&self, now: Wall) -> HashMap<&Name, Vec<String>> {
         let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
         for spot in self.blind_spots() {
             if spot.due <= now && !spot.is_explained && spot.cause != Blindness::Away {
                 *counts.entry((spot.agent, spot.reason)).or_default() += 1;
             }
         }
-        let mut notes: BTreeMap<&Name, Vec<String>> = BTreeMap::new();
+        let mut notes: HashMap<&Name, Vec<String>> = HashMap::new();
         for agent in &self.agents {
             let is_connected = agent.link.as_ref().is_some_and(|link| link.connected);
             if is_connected && agent.has_condition(Condition::Away) && !agent.has_delivered {

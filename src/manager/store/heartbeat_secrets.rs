@@ -11,7 +11,7 @@ use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::model::config::Fleet;
 use crate::model::heartbeat::SecretHash;
-use crate::model::{CheckKind, Name, Target, Wall};
+use crate::model::{ByName, CheckKind, Name, Target, Wall};
 use crate::sys::files;
 
 const FILE: &str = "heartbeats.json";
@@ -42,7 +42,7 @@ impl HeartbeatSecrets {
 
     /// Returns the secrets for the heartbeats of `fleet`. `generate` makes one for a new heartbeat.
     pub fn for_fleet(&self, fleet: &Fleet, generate: impl Fn() -> String) -> HeartbeatSecrets {
-        let mut inherited = BTreeMap::new();
+        let mut inherited = ByName::default();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
             // If a rename (the `was` setting) merges two targets, keep the secret that was stored

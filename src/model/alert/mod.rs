@@ -264,7 +264,7 @@ impl AlertRule {
 }
 
 /// The target, agent or other entity that an alert event is about.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Subject {
     Target(Name),
     Certificate(Name),

@@ -7,7 +7,8 @@
 
 mod tracker;
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
+use std::hash::BuildHasherDefault;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +17,7 @@ use std::time::Duration;
 use super::{ProbeRequest, start_sample};
 use crate::base::error::Result;
 use crate::model::heartbeat::{Heartbeat, SecretHash};
-use crate::model::{Failure, FailureKind, Mono, Name, Sample, Target};
+use crate::model::{Failure, FailureKind, Mono, Name, QuickHash, Sample, Target};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
@@ -36,8 +37,8 @@ pub(crate) struct Inbox {
 #[derive(Default)]
 struct Table {
     /// The heartbeats, keyed by the hash of their secret. Unlike the name, the secret survives a
-    /// rename.
-    entries: BTreeMap<SecretHash, Entry>,
+    /// rename. The hasher has no random seed, so that simulations are reproducible.
+    entries: HashMap<SecretHash, Entry, BuildHasherDefault<QuickHash>>,
     /// How far the host's uptime is ahead of the monotonic clock. The difference grows while the
     /// host is suspended, because only the uptime keeps running.
     uptime_lead: Duration,

@@ -15,7 +15,7 @@
 mod outcomes;
 mod recipients;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use self::recipients::Recipients;
@@ -209,7 +209,7 @@ impl Receiver {
         let group_wait = self.rule.group_wait;
         let observer = Observer { spots: &spots, sight: &sight, group_wait, now };
         let review = coverage::review(&mut incidents, &observer);
-        let mut texts = BTreeMap::new();
+        let mut texts = HashMap::new();
         for (change, text) in self.coverage_changes(&review, &observer) {
             texts.insert(change.subject.clone(), text);
             differences.push(change);
@@ -425,7 +425,7 @@ impl Receiver {
         &mut self,
         facts: &impl AlertSource,
         mut differences: Vec<Change>,
-        texts: &BTreeMap<Subject, String>,
+        texts: &HashMap<Subject, String>,
         mut ended: Vec<AlertEvent>,
         now: Wall,
     ) -> Vec<AlertEvent> {

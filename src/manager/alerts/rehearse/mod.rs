@@ -7,7 +7,7 @@
 mod arrivals;
 mod print;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::thread;
 
@@ -20,7 +20,7 @@ use crate::manager::store::replay::uncompacted_since;
 use crate::model::alert::{Condition, Notification, Subject};
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
-use crate::model::{Name, Wall};
+use crate::model::{ByName, Name, Wall};
 
 use arrivals::{Arrival, Arrivals, LinkChange};
 
@@ -64,7 +64,7 @@ pub struct Rehearsal {
 struct Replay {
     first_arrival: Option<Wall>,
     /// The notifications sent, by receiver.
-    sent: BTreeMap<Name, Vec<Notification>>,
+    sent: ByName<Vec<Notification>>,
 }
 
 /// Replays the records in `window` under the `current` and the `candidate` rules, in parallel.
@@ -225,8 +225,8 @@ impl<'f> ReplayManager<'f> {
     }
 
     /// Returns the notifications that were sent at or after `from`, by receiver.
-    fn into_sent_since(self, from: Wall) -> BTreeMap<Name, Vec<Notification>> {
-        let mut by_receiver = BTreeMap::new();
+    fn into_sent_since(self, from: Wall) -> ByName<Vec<Notification>> {
+        let mut by_receiver = ByName::default();
         for (receiver, mut sent) in self.receivers {
             sent.retain(|message| message.at >= from);
             by_receiver.insert(receiver.rule.name, sent);

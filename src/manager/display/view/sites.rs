@@ -3,7 +3,7 @@
 //! Each group is a site. A target that has no group and only one agent belongs to that agent's
 //! site.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use crate::base::text::table::following_table;
 use crate::base::units::format_count;
@@ -59,9 +59,9 @@ impl Site {
     }
 }
 
-/// Formats the table of sites, with the healthy ones first.
+/// Formats the table of sites, with the healthy ones first and then by name.
 pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
-    let mut sites: BTreeMap<String, Site> = BTreeMap::new();
+    let mut sites: HashMap<String, Site> = HashMap::new();
     for agent in &snapshot.agents {
         for name in sites_of_agent(fleet, &agent.name) {
             let site = sites.entry(name.to_string()).or_default();
@@ -81,7 +81,7 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
     }
 
     let mut sites: Vec<(String, Site)> = sites.into_iter().collect();
-    sites.sort_by_key(|(_, site)| !site.is_healthy());
+    sites.sort_by_key(|(name, site)| (!site.is_healthy(), name.clone()));
     let mut rows = Vec::new();
     for (name, site) in sites {
         rows.push([name, site.describe_targets(), site.describe_agents()]);
