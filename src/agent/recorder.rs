@@ -3,7 +3,7 @@
 //! Both are updated under one lock, so the table is always consistent with the spool's last
 //! sequence number.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -60,8 +60,9 @@ struct LatestResults {
     /// The targets that can't be probed because no name server responds, each with the time at
     /// which the failures began.
     unresolved: HashMap<Name, Mono>,
-    /// The targets that are probed at cached addresses because lookups keep failing.
-    stale: BTreeSet<Name>,
+    /// The targets that are probed at cached addresses because lookups keep failing, sorted
+    /// by name.
+    stale: Vec<Name>,
     /// Each target's last recorded note (a caveat about a successful probe), and when it was
     /// recorded.
     notes: HashMap<Name, (String, Mono)>,
@@ -78,6 +79,16 @@ pub struct Recorder {
 }
 
 impl LatestResults {
+    fn set_stale(&mut self, target: &Name, is_stale: bool) {
+        match self.stale.binary_search(target) {
+            Err(index) if is_stale => self.stale.insert(index, target.clone()),
+            Ok(index) if !is_stale => {
+                self.stale.remove(index);
+            }
+            _ => {}
+        }
+    }
+
     /// Logs that a target can't be checked, unless its previous result failed in the same way.
     fn log_if_newly_unchecked(&mut self, sample: &Sample, now: Mono) {
         let Some(failure) = &sample.failure else {
@@ -111,7 +122,7 @@ impl Recorder {
             let mut table = lock(&self.table);
             table.rows.remove(target);
             table.unresolved.remove(target);
-            table.stale.remove(target);
+            table.set_stale(target, false);
         }
         self.spool.push(at, body);
     }
@@ -260,12 +271,7 @@ impl Recorder {
     /// Records whether the latest probe of `target` used cached addresses because DNS lookups are
     /// failing.
     pub(crate) fn set_stale(&self, target: &Name, is_stale: bool) {
-        let mut table = lock(&self.table);
-        if is_stale {
-            table.stale.insert(target.clone());
-        } else {
-            table.stale.remove(target);
-        }
+        lock(&self.table).set_stale(target, is_stale);
     }
 
     /// Returns whether any target is probed at cached addresses because DNS lookups are failing.

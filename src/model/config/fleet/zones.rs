@@ -3,8 +3,6 @@
 //! A group's zone takes precedence over the fleet's, and the default is UTC. Maintenance windows
 //! have their own zones and never use these.
 
-use std::collections::BTreeSet;
-
 use super::Fleet;
 use crate::base::time_zone::Zone;
 use crate::model::Name;
@@ -27,18 +25,19 @@ impl Fleet {
         if patterns.contains(&Pattern::any()) {
             return None;
         }
-        let mut groups = BTreeSet::new();
+        let mut groups = Vec::new();
         for target in &self.targets {
             if any_matches(patterns, target.name_and_group()) {
-                groups.insert(target.group.as_ref());
+                groups.push(target.group.as_ref());
             }
         }
         for group in &self.groups {
             if patterns.iter().any(|pattern| pattern.matches_group(&group.name)) {
-                groups.insert(Some(&group.name));
+                groups.push(Some(&group.name));
             }
         }
-        if groups.len() == 1 { groups.pop_first().flatten() } else { None }
+        groups.dedup();
+        if groups.len() == 1 { groups[0] } else { None }
     }
 
     /// Returns the zone for the part of the fleet that `patterns` select.
