@@ -270,7 +270,12 @@ fn write_pair(out: &mut String, (a, b): (&impl Field, &impl Field)) {
 /// A map is serialized as an array of `[key, value]` pairs.
 impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     fn read(value: &Value<'_>) -> Result<BTreeMap<K, V>, String> {
-        Vec::read(value).map(BTreeMap::from_iter)
+        // Avoid `collect`, which compiles a sort and a bulk loader for each type of map.
+        let mut map = BTreeMap::new();
+        for (key, item) in Vec::<(K, V)>::read(value)? {
+            map.insert(key, item);
+        }
+        Ok(map)
     }
 
     fn write(&self, out: &mut String) {
