@@ -457,3 +457,14 @@ fn a_port_that_is_known_to_have_no_limit_gets_no_backoff() {
     let results = probe_port(&[remote_target("web", 1)], |now| now < Mono(60 * S));
     assert!(results.len() >= 599, "{}", results.len());
 }
+
+#[test]
+fn a_probe_may_start_early_by_a_fraction_of_its_interval() {
+    for (interval_ms, ahead_us) in [(100, 250), (1_000, 2_500), (10_000, 25_000), (60_000, 25_000)]
+    {
+        let schedule = on_grid(vec![target("web", interval_ms)]);
+        let due = schedule.next_at().unwrap();
+        assert_eq!(schedule.imminent_at(Mono(due.0 - ahead_us)), Some(due), "{interval_ms}");
+        assert_eq!(schedule.imminent_at(Mono(due.0 - ahead_us - 1)), None, "{interval_ms}");
+    }
+}

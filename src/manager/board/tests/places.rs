@@ -120,3 +120,17 @@ fn different_certificates_at_one_time_are_told() {
         assert_eq!(play.announced(), expected[..usize::from(is_due)], "{minute}");
     }
 }
+
+#[test]
+fn a_clock_step_does_not_shorten_the_wait_for_different_certificates() {
+    let mut play = three();
+    for minute in [1, 2, 63] {
+        if minute == 63 {
+            play.board.shift_times(3_600_000);
+        }
+        for (agent, issuer) in [("a", "own"), ("b", "proxy"), ("c", "own")] {
+            shows(&mut play, minute, agent, issuer);
+        }
+        assert_eq!(play.announced(), [""; 0], "{minute}");
+    }
+}

@@ -58,6 +58,24 @@ fn reloaded(catalogue: &Catalogue, now: Wall) -> Arc<Catalogue> {
     Arc::new(loaded)
 }
 
+#[test]
+fn targets_with_the_same_traits_keep_their_own_fields_when_loaded() {
+    let line = |at: u64, id: u64, address: &str, traits: &str| {
+        format!(
+            r#"{{"at":{at},"entry":"target","id":"{id:016x}","name":"t{id}","address":"{address}"{traits}}}"#
+        ) + "\n"
+    };
+    let valid = [
+        line(1_000, 1, "a:1", r#","group":"x""#),
+        line(2_000, 2, "[::1]:2", r#","group":"x""#),
+        line(3_000, 3, "c:3", r#","group":"y""#),
+    ]
+    .concat();
+    let text = valid.clone() + &line(u64::MAX, 4, "d:4", r#","group":"x""#);
+    let (loaded, damaged) = Catalogue::parse(text.as_bytes(), NOW, |_| {});
+    assert_eq!((loaded.to_text(), damaged), (valid, 1));
+}
+
 fn catalogue(fleets: &[&str]) -> Arc<Catalogue> {
     let mut catalogue = Arc::<Catalogue>::default();
     for (text, second) in fleets.iter().zip(1..) {
