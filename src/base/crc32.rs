@@ -34,13 +34,17 @@ pub fn crc32(bytes: &[u8]) -> u32 {
     let mut crc = !0;
     let mut chunks = bytes.chunks_exact(8);
     for chunk in &mut chunks {
-        let word =
-            u64::from_le_bytes(chunk.try_into().expect("chunks have eight bytes")) ^ u64::from(crc);
+        let (head, tail) = chunk.split_first_chunk().expect("chunks have eight bytes");
+        let head = (u32::from_le_bytes(*head) ^ crc).to_le_bytes();
         // Look up the last bytes first: they do not depend on the previous CRC, so the CPU can
         // start on them early.
-        crc = (0..8)
-            .rev()
-            .fold(0, |crc, index| crc ^ tables[7 - index][(word >> (8 * index)) as usize & 0xff]);
+        crc = 0;
+        for index in 0..4 {
+            crc ^= tables[3 - index][usize::from(tail[index])];
+        }
+        for index in 0..4 {
+            crc ^= tables[7 - index][usize::from(head[index])];
+        }
     }
     for &byte in chunks.remainder() {
         crc = (crc >> 8) ^ tables[0][usize::from(crc as u8 ^ byte)];

@@ -292,11 +292,16 @@ pub fn month(dir: &Dir, table: &mut Table) {
     fill(dir, &waiting, &targets(200), 200 * DAYS * 24 * 60, DAYS * 24);
     drop(manager);
     age(&data);
-    let began = clock::mono();
-    let html = run(dir, &["report", "--format", "html", "--since", "32d"]).wait();
-    let seconds = clock::mono().since(began).as_secs_f64();
-    assert_eq!(html.matches("class=\"strip\"").count(), 200, "every target has a strip");
-    table.at_most("a month of 200 targets: report as HTML", "s", 3.0, seconds);
+    let mut times_ms = Vec::new();
+    for _ in 0..5 {
+        let began = clock::mono();
+        let html = run(dir, &["report", "--format", "html", "--since", "32d"]).wait();
+        times_ms.push(clock::mono().since(began).as_millis() as u64);
+        assert_eq!(html.matches("class=\"strip\"").count(), 200, "every target has a strip");
+    }
+    eprintln!("  runs: {times_ms:?} ms");
+    let median_s = percentile(&times_ms, 500) as f64 / 1e3;
+    table.at_most("a month of 200 targets: report as HTML, median", "s", 3.0, median_s);
 }
 
 /// Thirty days of 50 targets every 10 s, of which some fail now and then.

@@ -106,6 +106,10 @@ impl Loss {
 
     /// Returns the numbers of lost and total packets in the latest probe.
     pub(crate) fn last_share(&self) -> Ratio {
+        // Most probes send one packet, which needs no count of 128 bits.
+        if self.last_count == 1 {
+            return Ratio(self.retransmitted as u64 & 1, 1);
+        }
         let bits = self.retransmitted.checked_shl(WINDOW_LEN - self.last_count).unwrap_or(0);
         Ratio(bits.count_ones().into(), self.last_count.into())
     }

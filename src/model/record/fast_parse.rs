@@ -60,7 +60,7 @@ fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l [u
 
 /// Consumes `key`, a number no greater than `max`, and a comma. The key's length is a const
 /// parameter so that the comparison can be inlined.
-#[inline]
+#[inline(always)]
 fn number<const N: usize>(rest: &mut &[u8], key: &[u8; N], max: u64) -> Option<u64> {
     let digits = rest.strip_prefix(key)?;
     let (number, end) = leading_u64(digits)?;
