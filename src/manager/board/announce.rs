@@ -270,7 +270,8 @@ impl Board {
         worst(rows.filter_map(|row| row.certificate.as_ref()))
     }
 
-    /// Returns whether a target's certificate expires soon or is invalid, or `None` if it has none.
+    /// Returns the condition of a target's certificate (fine, expiring or invalid), or `None` if the
+    /// target has no certificate.
     pub(super) fn certificate_condition(
         &self,
         target: TargetNo,

@@ -174,6 +174,7 @@ impl Board {
         }
     }
 
+    /// Returns whether the manager can currently tell what state the target `name` is in.
     pub(super) fn visibility(&self, name: &Name) -> Visibility {
         let Some(target) = self.plan.target_index(name) else {
             return self.unassigned_visibility(name);

@@ -36,8 +36,8 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
-    /// Whether this period began when the manager started, because the agent had not connected yet.
-    /// In that case, `heard` is the manager's start time.
+    /// Whether the agent had not connected at all since the manager started. If so, `heard` is the
+    /// manager's start time.
     pub(crate) since_start: bool,
     /// Whether the disconnection is blamed on an outage of the agent's site, for lack of another
     /// explanation.

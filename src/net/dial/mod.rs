@@ -219,8 +219,8 @@ pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> Dia
     dial(resolver, &AddressFilter::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
 }
 
-/// Tries each address once and updates the counters in `dialled`. Returns the attempt that
-/// determines the outcome, or `None` if the deadline has already passed.
+/// Tries each address once and updates the counters in `dialled`. Returns the successful attempt, or
+/// else the failure to report. Returns `None` if the deadline has already passed.
 fn try_addresses(
     dialled: &mut DialResult,
     addrs: &[SocketAddr],

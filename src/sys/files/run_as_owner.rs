@@ -27,8 +27,8 @@ pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// A hidden first argument that marks a child process running a command on behalf of root. Such a
-/// child exits when its parent does.
+/// A hidden first argument for the child process that root starts in order to run a command as the
+/// files' owner. Such a child exits when its parent does.
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;

@@ -46,8 +46,8 @@ impl Segment {
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // In a compacted segment, return `None` for a gap or summary record. Local
-                    // compaction may have created it, in which case no peer knows its checksum.
+                    // In a compacted segment, use `checksum_of`, which ignores gaps and summaries.
+                    // Local compaction may have created them, so no peer knows their checksums.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));

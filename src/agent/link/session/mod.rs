@@ -202,9 +202,9 @@ impl Session {
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
-        // Continue any ongoing search for the point where our records and the manager's diverge,
-        // unless the manager's cursor has dropped to 0. That means its disk has failed, so it will
-        // store nothing in this session, and the comparison is repeated in the next one.
+        // Continue any ongoing search for the point where our records and the manager's diverge.
+        // A manager whose disk has failed reports a cursor of 0 and stores nothing, so abandon the
+        // search in that case. Its next session repeats the comparison.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,

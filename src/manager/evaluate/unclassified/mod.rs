@@ -207,8 +207,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         if self.waiting.iter().all(|waiting| waiting.worked.is_none()) {
             return Vec::new();
         }
-        // Apply each result's classification to the earlier unclassified results of the same
-        // target.
+        // Once it is known whether the network worked during a probe, assume the same for that
+        // target's earlier probes whose cause is still unknown.
         let mut later: HashMap<K, bool> = HashMap::new();
         for Waiting { silence, worked, .. } in self.waiting.iter_mut().rev() {
             *worked = worked.or(later.get(&silence.target).copied());

@@ -138,8 +138,8 @@ fn handle_connection(
     if let (Some(event_source), Method::Get) = (event_source, method) {
         state.streams.fetch_add(1, Ordering::Relaxed);
         pass.set_idle(None);
-        // Decrement the number of open streams before `events` closes the connection, so that the
-        // client can reconnect immediately.
+        // Dropping `events` closes the connection. Keep it until the count of open streams has been
+        // decremented, so that the client can reconnect immediately.
         let mut events = EventStream(stream);
         let result = event_source(&mut events);
         state.streams.fetch_sub(1, Ordering::Relaxed);

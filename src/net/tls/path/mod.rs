@@ -71,7 +71,8 @@ impl<'a> Chain<'a> {
         is_issuer || self.leaf().whole == authority
     }
 
-    /// Returns the best path to one of the trusted `authorities`, or else the best incomplete path.
+    /// Returns a certification path from the leaf to one of the trusted `authorities`. If there is no
+    /// valid path, the result says why the certificate is not trusted.
     pub fn path(&self, authorities: &[Vec<u8>]) -> CertPath {
         let authorities = authorities.iter().filter_map(|authority| X509::read(authority));
         let authorities: Vec<X509<'_>> = authorities.collect();

@@ -200,7 +200,8 @@ impl Catalogue {
     /// Returns a copy of the catalogue in which the following are marked as forgotten, and
     /// therefore hidden:
     /// - the data of the groups and removed targets that `patterns` select
-    /// - the names of those groups, and the agent, group and receiver names in `names`
+    /// - the names of those groups, and the agent, group and receiver names in `names`, unless they
+    ///   are still in use
     pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
