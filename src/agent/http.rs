@@ -42,7 +42,8 @@ const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
 pub struct WebOptions {
     pub access: Arc<Access>,
     pub modules: Vec<ProbeModule>,
-    /// The addresses that may be probed. If `None`, only configured targets are allowed.
+    /// The addresses that HTTP clients may ask the agent to probe (`--allow`). If `None`, they may
+    /// only ask for the agent's configured targets.
     pub allowed: Option<AddressFilter>,
 }
 
@@ -188,8 +189,8 @@ fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
     }
 }
 
-/// Returns the shorter of the module's timeout and the Prometheus scrape timeout. The scrape
-/// timeout is first reduced to leave time for sending the response.
+/// Returns the shorter of the probe module's configured timeout and the Prometheus scrape timeout.
+/// The scrape timeout is first reduced to leave time for sending the response.
 fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
     let scraper = scraper.filter(|scraper| !scraper.is_zero());
     let scraper = scraper.map(|scraper| scraper.saturating_sub(TIMEOUT_MARGIN).max(scraper / 2));

@@ -58,8 +58,8 @@ pub use crate::compat::in_agent::*;
 
 /// The hint that tells users how to join a manager.
 const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";
-/// Maximum number of concurrent connections, authenticated or not. A manager can briefly have two
-/// while it reconnects.
+/// Maximum number of concurrent connections, authenticated or not. This allows two connections per
+/// manager, because the old and the new one can briefly overlap when it reconnects.
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
 
 /// The program and its subcommands, for generating man pages and shell completions.

@@ -22,11 +22,13 @@ use crate::sys::threads::lock;
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
 /// that the clock was set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// The number of results to send to managers urgently after a target's probes start or stop
-/// failing. These results may determine whether the target counts as up or down.
+/// After a target's probes start or stop failing, this many of its results are sent to managers
+/// urgently. Its state is still unsettled then, and these results may decide whether it counts as
+/// up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// How often a target's unchanged TLS details and caveats are recorded again. This must be under an
-/// hour, because a manager reads one hour of history at startup.
+/// How often a target's TLS details and its note (a caveat, such as a redirect that was not
+/// followed) are recorded again while they are unchanged. This must be under an hour, because a
+/// manager reads one hour of history at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
@@ -249,12 +251,12 @@ impl Recorder {
         names.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
-    /// Takes a consistent snapshot of the targets' latest results.
-    ///
-    /// Returns the last sequence number, the states of the targets in `names`, and the names of all
-    /// other targets whose state may have changed after sequence number `mark`. Each name is paired
-    /// with `true` if the target has only just switched between success and failure, so that
-    /// further results are needed to confirm its state.
+    /// Takes a consistent snapshot of the targets' latest results, and returns:
+    /// - The last sequence number.
+    /// - The states of the targets in `names`.
+    /// - The names of all other targets whose state may have changed after sequence number `mark`.
+    ///   Each is paired with `true` if the target has only just switched between success and
+    ///   failure, so that further results are needed to confirm its state.
     pub fn states(&self, names: &[Name], mark: u64) -> (u64, Vec<TargetNow>, Vec<(Name, bool)>) {
         let table = lock(&self.table);
         let seq = self.spool.last();

@@ -56,9 +56,10 @@ pub struct ForkSearch {
     /// The sequence number of the last record that is known to be identical on the agent and the
     /// manager.
     pub last_common: u64,
-    /// The first record that is known to differ, or that only one side has.
+    /// The sequence number of the first record that is known to differ between the agent and the
+    /// manager, or that only one of them has.
     differs: u64,
-    /// Whether the two sides are known to have diverged.
+    /// Whether the agent's and the manager's records are known to have diverged.
     pub is_forked: bool,
 }
 
@@ -66,8 +67,9 @@ impl ForkSearch {
     /// Starts a search for the point at which the agent's records (`range`) diverge from those of a
     /// manager that has records up to `seq`.
     ///
-    /// Records that the manager has `acknowledged` to this process are known to be the same. If the
-    /// manager has more records of the current run than the agent, that alone proves a divergence.
+    /// Records up to `acknowledged` are known to be identical on both sides, because the manager
+    /// acknowledged them to this agent process. If `range` belongs to the current run
+    /// (`is_current`) and the manager has records beyond its end, that alone proves a divergence.
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let same = acknowledged.max(range.first - 1).min(last);

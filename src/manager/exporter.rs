@@ -51,8 +51,8 @@ const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], ev
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The position of the last exported record in each epoch (agent process lifetime). `None`
-    /// before the first poll.
+    /// The sequence number of the last exported record of each agent run, or `None` before the
+    /// histories are first read.
     places: Option<Positions>,
     /// The number of results that the receiver has accepted.
     pub delivered: u64,
@@ -139,8 +139,8 @@ impl Exports {
         }
     }
 
-    /// Returns the condition of each export, for use in alerts. Each comes with the reason why the
-    /// export is disabled, or an empty string if it isn't.
+    /// Returns the state of each export for use in alerts: whether it is enabled and since when,
+    /// and the reason why it is disabled. The reason is empty for an enabled export.
     pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.facts).clone()
     }
@@ -240,8 +240,9 @@ impl Export {
         Ok(has_more)
     }
 
-    /// Creates an outbox at the saved position. A new export starts at its configured `since`, or
-    /// at the end of the histories.
+    /// Creates an outbox that resumes reading the histories at the saved position. If there is
+    /// none, the export starts as far back as its `since` setting says, or by default with the next
+    /// new record.
     fn open_outbox(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
         let saved = lock(&self.progress).places.clone();
@@ -274,7 +275,8 @@ impl Export {
         let records_per_run = (BATCH_RECORDS / tail.positions.len().max(1)).max(10);
         tail.poll(records_per_run, |entry| {
             let record = entry.line.map(|line| Record::parse_checked(line, names));
-            // Unparsable lines count as missed, like deleted ones.
+            // Count unparsable records as `missed` by the export, just like records that were
+            // deleted before they could be sent.
             let Some(Ok(record)) = record else {
                 *missed += entry.span.count();
                 return ControlFlow::Continue(());
@@ -415,8 +417,8 @@ fn whole_lines(text: &str, bytes_max: usize) -> &str {
     last.map_or(text, |end| &text[..=end])
 }
 
-/// Returns the target name and group under which a result is exported, or `None` if the target was
-/// removed with its data.
+/// Returns the target name and group under which a result is exported. Returns `None` if the target
+/// was removed with `remove --with-data`, which hides its results.
 fn exported_name(matcher: &Matcher, name: &Name, at: Wall) -> Option<(Name, Option<Name>)> {
     match matcher.find(name, at) {
         Match::Target(target) => Some((target.label.clone(), target.group_at(at).cloned())),

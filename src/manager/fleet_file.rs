@@ -101,9 +101,9 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
         .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
-/// Returns the rule for checking key files. This is `rule`, except that the check is waived when
-/// root works on another user's fleet file, because root must not open paths that another user
-/// chose.
+/// Returns the rule that says whether to check key files. Checking them opens the paths that the
+/// fleet file names, so the check is waived if this process runs as root and another user controls
+/// the fleet file. Otherwise, `rule` is returned unchanged.
 fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
     if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }
@@ -126,7 +126,8 @@ pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet
 fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
     let mut lines = Vec::new();
     for problem in problems {
-        // Omit the space before a position, so that the result reads `path:line:column:`.
+        // If the problem has a position, it starts with `line:column:`. Omit the space in that
+        // case, so that the result reads `path:line:column:`.
         let space = if problem.line == 0 { " " } else { "" };
         lines.push(format!("{}:{space}{problem}", path.display()));
     }

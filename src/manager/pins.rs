@@ -32,8 +32,9 @@ impl Pin {
     }
 }
 
-/// Restricts each pinned target to the agents in its pin, and returns the names of the changed
-/// targets. A pin is ignored if the target or its group already lists agents.
+/// Restricts each pinned target to the agents that its `Pin` allows, and returns the names of the
+/// changed targets. A pin is ignored if the fleet file already assigns agents to the target or its
+/// group.
 pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     let mut pinned = Vec::new();
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
@@ -57,7 +58,7 @@ pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
 }
 
 /// Adds `pins` to those saved in the data directory, replacing any saved pin for the same address.
-/// A pin allows only certain agents to probe a target.
+/// A pin restricts which agents may probe the targets at an address.
 pub(crate) fn save(data: &Path, pins: &[Pin]) -> Result<()> {
     let mut all = pins.to_vec();
     let earlier = load(data).into_iter();

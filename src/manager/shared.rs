@@ -40,7 +40,8 @@ pub use crate::compat::in_manager_shared::*;
 /// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
 /// means that the unit was left out.
 pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
-/// Repeats of a failure are not logged until this much time has passed without it occurring.
+/// How long a failure is remembered after it last occurred. If it recurs within this time, it is
+/// not logged again.
 const FAILING_FOR: Duration = Duration::from_secs(300);
 /// How long storage must go without an error before it is considered healthy again. This is much
 /// longer than the retry interval for failed writes.
@@ -384,8 +385,8 @@ impl Shared {
         Ok(notices)
     }
 
-    /// Saves the event log and the last reported states to disk, if they have changed. Blocks until
-    /// the write has finished, and logs any error.
+    /// Saves the event log and the announced conditions of targets, certificates and agents, if
+    /// they have changed. Blocks until the write has finished, and logs any error.
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();

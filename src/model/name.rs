@@ -83,7 +83,8 @@ impl Hasher for QuickHash {
             self.mix(u64::from_le_bytes(*word));
             rest = tail;
         }
-        // The last eight bytes cover whatever is left over.
+        // Hash any remaining bytes by mixing in the last eight, even though some or all of those
+        // have already been hashed.
         self.mix(u64::from_le_bytes(*last_word));
     }
 

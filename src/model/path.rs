@@ -12,15 +12,16 @@ use crate::base::keyword::words;
 words! {
     /// The evidence from which an agent concluded that its LAN or its internet connection is down.
     pub enum PathEvidence {
-        /// The gateway does not respond. This indicates a LAN fault, unless other hosts on the LAN
-        /// still respond. In that case, the fault is attributed to the internet connection.
+        /// The gateway does not respond. If no other host on the LAN responds either, this
+        /// indicates a LAN fault. Otherwise, it indicates a fault of the internet connection.
         Gateway = "gateway",
         /// The ISP's first router does not respond, and neither does any public address.
         Provider = "provider",
         /// The ISP's first router responds, but hosts in three different public networks do not.
         Networks = "networks",
-        /// Three addresses stopped responding at the same time, but the agent can't confirm the
-        /// cause because it has no gateway or ISP router to ping.
+        /// Three addresses stopped responding at the same time. The agent can only guess that its
+        /// own network is at fault, because it has no gateway or ISP router to ping for
+        /// confirmation.
         Guess = "guess",
     }
 }

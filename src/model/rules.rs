@@ -66,7 +66,8 @@ pub struct Versioned<T> {
 /// An earlier value and the time at which it was replaced. Equal values can share one allocation.
 pub type Until<T> = (Wall, Arc<T>);
 
-/// The number of values at the end of a history that [`Versioned::at`] searches first.
+/// The number of recent versions that [`Versioned::at`] limits its search to, if they reach back to
+/// the requested time.
 const LATEST_VERSIONS: usize = 12;
 
 impl<T> Versioned<T> {
@@ -79,8 +80,8 @@ impl<T> Versioned<T> {
     /// Returns the value that applied at the given time.
     pub fn at(&self, at: Wall) -> &T {
         let earlier = self.earlier.as_deref().unwrap_or_default();
-        // Most lookups are for recent times, so search only the latest values if they reach back far
-        // enough.
+        // Most lookups are for recent times. If `at` falls within or after the last few versions,
+        // skip the older ones in the search.
         let latest = earlier.len().saturating_sub(LATEST_VERSIONS);
         let is_recent = earlier.get(latest).is_some_and(|(until, _)| *until <= at);
         let start = if is_recent { latest } else { 0 };

@@ -99,8 +99,8 @@ impl Sample {
             .is_some_and(|failure| heartbeat::is_waiting(failure.why, &failure.text))
     }
 
-    /// Returns whether no name server responded. This is inferred from the probe having failed on
-    /// the agent's side before name resolution completed, so it is only meaningful for a target
+    /// Returns whether the DNS lookup got no response from any name server. This is inferred from a
+    /// local (agent-side) failure with no completed lookup, so it is only meaningful for a target
     /// with a host name.
     pub fn is_unresolved(&self) -> bool {
         let is_local =

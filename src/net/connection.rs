@@ -146,9 +146,10 @@ fn seed() -> io::Result<[u8; 32]> {
 
 /// Decides whether a check passes its TLS step, given the certificate and the handshake's outcome.
 ///
-/// If TLS is the last step of the check's script (`is_last`), the check passes even if this client
-/// cannot complete the handshake, provided that the server's certificate was received and `rule` is
-/// not `trusted`.
+/// The server may require TLS features that this client doesn't support, so that the handshake
+/// can't be completed. The step still passes if the server's certificate was received and satisfies
+/// `rule`, and no later script step needs the connection (`is_last`). The exception is the
+/// `trusted` rule, which always requires a complete handshake.
 pub(crate) fn evaluate_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,

@@ -28,7 +28,7 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// How often a waiting connection checks whether another connection has been idle long enough to be
 /// evicted.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// Maximum number of log lines per minute.
+/// Maximum number of lines that the limiter logs per minute.
 const LINES_MAX: usize = 32;
 
 /// Admits a limited number of connections, evicting idle ones when it is full.

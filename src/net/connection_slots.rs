@@ -19,8 +19,8 @@ const TRUSTED_MAX: usize = 1000;
 /// How long a connection must be idle before a new one may evict it. Even a distant peer responds
 /// within this time.
 ///
-/// The grace period is waived if the idle connection's address has at least two more idle
-/// connections than the new connection's address.
+/// An idle connection can be evicted immediately if its peer has at least two more idle connections
+/// than the new connection's peer. Peers are identified by IP address.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The slots that are in use, and the addresses that may use the reserved ones.

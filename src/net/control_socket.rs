@@ -195,7 +195,8 @@ mod socket {
         matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused)
     }
 
-    /// Reads the socket's path from the regular file that [`listen`] writes as a fallback.
+    /// Reads the socket's actual path from the regular file at `path`. If [`listen`] can't bind to
+    /// `path`, it creates the socket in a temporary directory and writes this file instead.
     fn read_socket_path(path: &Path) -> io::Result<PathBuf> {
         let socket_path = PathBuf::from(fs::read_to_string(path)?);
         if socket_path.exists() && !files::is_trusted(&socket_path) {

@@ -47,21 +47,21 @@ pub(crate) struct ProbeOutcome {
     pub note: Option<String>,
 }
 
-/// Runs one probe of the target's kind, and blocks until its result is known.
+/// Runs one probe of the target, and blocks until its result is known.
 ///
-/// Other code draws conclusions from these fields of the result, so every kind must set them alike:
-///
-/// - A failure of the kind `Local` or `Unsupported` makes the target unknown. Any other makes it down.
-/// - `Timeout` or `Unreachable`, with `tries` above zero and no connection, means that nothing
-///   responded. The agent then checks its own network before it blames the target.
+/// Other code relies on the following conventions, so every kind of check must follow them:
+/// - A `Local` or `Unsupported` failure makes the target's state unknown. Any other failure means
+///   that the target is down.
+/// - A `Timeout` or `Unreachable` failure, with `tries` above zero and no connect time, means that
+///   nothing responded. The agent then checks its own network before it blames the target.
 /// - `addr` is the address that was probed, if the target has a host name.
-/// - A first-byte time without a connect time is a reply to a datagram. Managers then count all
-///   other `tries` as lost packets.
+/// - A result with a first-byte time but no connect time means that a ping or DNS request was
+///   answered. Managers then count `tries - 1` packets as lost.
 ///
 /// # Errors
 ///
-/// Fails only if this host lacks the resources for a probe, such as file descriptors or memory. A
-/// target that is down is a successful probe with a failed [`Sample`].
+/// Fails only if this host lacks the resources for a probe, such as file descriptors or memory. If
+/// the target is down, the function returns `Ok` with a failed [`Sample`].
 pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
     let kind = &request.target.kind;
     let mut note = None;
@@ -77,8 +77,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
     };
 
-    // Only TCP probes may report a connect time, because managers interpret a delay of about a
-    // second as a lost and retransmitted SYN.
+    // Only TCP probes may report a connect time, because managers take a connect time of about a
+    // second as a sign that a SYN was lost and retransmitted.
     if !kind.uses_tcp() {
         sample.phases.connect = None;
     }

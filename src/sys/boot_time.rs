@@ -9,8 +9,8 @@ use super::child_process;
 use super::threads::lock;
 use crate::model::{Mono, Wall};
 
-/// The change in the offset between the wall clock and the monotonic clock, in milliseconds, at
-/// which the boot time is reread.
+/// The boot time is reread once the wall clock has shifted by this many milliseconds relative to
+/// the monotonic clock.
 const SHIFT_MS_MIN: u64 = 400;
 
 /// The boot time that was last read from the kernel.

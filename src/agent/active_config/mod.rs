@@ -71,8 +71,10 @@ impl ActiveConfig {
     /// Loads the saved configuration from `dir`, and returns it with its targets.
     ///
     /// If the file is unusable, the error is logged, the file is left in place, and no targets are
-    /// returned. The saved targets are not checked against the address filter `reach`. It is kept
-    /// for validating configurations that managers send later.
+    /// returned.
+    ///
+    /// The address filter `reach` applies only to configurations that managers send later. The
+    /// saved targets are not checked against it.
     pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
         let path = dir.join("config.jsonl");
         let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {

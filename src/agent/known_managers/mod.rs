@@ -38,8 +38,8 @@ struct KnownManager {
     name: Name,
     /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
-    /// The ordinal number of the agent run during which this manager first connected. The manager
-    /// is not told about deleted records of earlier runs.
+    /// The number of the agent's run during which this manager first connected, counting from 1.
+    /// Earlier runs whose records have all been deleted are not reported to this manager.
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
@@ -70,9 +70,9 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The `since_run` to assign to newly added managers. This is normally the current run's
-    /// number. It is 0 if the list of managers was lost, because a manager that looks new may have
-    /// connected during any earlier run.
+    /// The number of the agent run to record as a new manager's first (its `since_run`). This is
+    /// normally the current run. It is 0 if the list of managers was lost, because a manager that
+    /// looks new may then have connected during any earlier run.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -254,9 +254,9 @@ impl KnownManagers {
         self.update_cursor(serial, epoch, |in_flight| in_flight.sent = seq);
     }
 
-    /// Applies `update` to the cursor that tracks which records of `epoch` the session's manager
-    /// has been sent and has acknowledged. A cursor left over from an earlier session is first
-    /// reset to zero.
+    /// Applies `update` to the cursor for `epoch` of the manager in session `serial`. The cursor
+    /// tracks which records have been sent to that manager, and which it has acknowledged. A cursor
+    /// left over from an earlier session is first reset to zero.
     fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
@@ -269,16 +269,17 @@ impl KnownManagers {
         known.cursors.insert(epoch, Progress { serial, in_flight });
     }
 
-    /// Returns the highest sequence number of a run that all managers have acknowledged, or 0 if
-    /// there are no managers.
+    /// Returns the sequence number up to which every manager has acknowledged the records of `run`,
+    /// or 0 if there are no managers.
     pub fn acknowledged_by_all(&self, run: Epoch) -> u64 {
         self.known.iter().map(|known| known.acknowledged_through(run)).min().unwrap_or(0)
     }
 
     /// Returns the ranges of a run's records that were sent to managers but not yet acknowledged.
     ///
-    /// The list also has an empty range wherever a snapshot restore started a new epoch, so that
-    /// compaction doesn't merge records across that boundary.
+    /// If the agent's VM was restored from a snapshot, the run may continue under a new epoch. The
+    /// list has an empty range at each such point, so that compaction doesn't merge records across
+    /// it.
     pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
         for known in &self.known {
@@ -301,7 +302,8 @@ impl KnownManagers {
         cursor.map_or(0, |cursor| cursor.in_flight.acknowledged)
     }
 
-    /// Splits `runs` wherever a snapshot restore started a new epoch for the session's manager.
+    /// Splits `runs` at the forks of the manager in session `serial`. A fork is a point at which a
+    /// run continues under a new epoch, because the agent's VM was restored from a snapshot.
     pub fn parts(&self, serial: u64, runs: Vec<RunPart>) -> Vec<RunPart> {
         match self.in_session(serial) {
             Some(known) if !known.forks.is_empty() => {
@@ -311,8 +313,9 @@ impl KnownManagers {
         }
     }
 
-    /// Returns the forks of the manager in session `serial`. A fork is a point at which a run
-    /// continues under a new epoch after a snapshot restore.
+    /// Returns the forks that are recorded for the manager whose session has the given serial
+    /// number. A fork is a point at which a run continues under a new epoch ID, because the agent's
+    /// host was restored from a snapshot.
     pub fn forks(&self, serial: u64) -> &[Fork] {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
@@ -359,9 +362,9 @@ impl KnownManagers {
         }
     }
 
-    /// Returns whether the manager in session `serial` may be missing records of `run`. If the run
-    /// ended before that manager first connected, it is ignored unless some of its records are
-    /// still in the spool.
+    /// Returns whether the manager in session `serial` may be missing records of `run`. Always
+    /// returns false for a run that ended before that manager first connected and has no records
+    /// left in the spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
         let Some(known) = self.in_session(serial) else {
             return false;
@@ -438,13 +441,15 @@ fn whole_run(run: Epoch) -> RunPart {
 }
 
 impl KnownManager {
-    /// Splits a run wherever a snapshot restore started a new epoch for this manager.
+    /// Splits a run into the epochs under which this manager receives its records. A run has
+    /// several epochs if the agent's host was restored from a snapshot.
     fn parts(&self, run: RunPart) -> Vec<RunPart> {
         rollbacks::parts(&self.forks, run)
     }
 
-    /// Returns the sequence number up to which this manager has acknowledged every record of `run`,
-    /// even if the run was split into several epochs.
+    /// Returns the sequence number up to which this manager has acknowledged every record of `run`.
+    /// If a snapshot restore split the run into several parts, each with its own epoch ID, all
+    /// parts are considered.
     fn acknowledged_through(&self, run: Epoch) -> u64 {
         let mut reached = 0;
         for part in self.parts(whole_run(run)) {

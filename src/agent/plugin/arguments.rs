@@ -127,8 +127,10 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// Adds an expected string, and allows all strings to match anywhere in the response. If the
-    /// protocol has a single default string, the first string that is added replaces it.
+    /// Adds an expected string, and lets every string match anywhere in the response instead of
+    /// only at its start.
+    ///
+    /// If the list holds only the protocol's single default string, `text` replaces that string.
     fn add(&mut self, text: Word) {
         if self.at_start && self.texts.len() < 2 {
             self.texts.clear();
@@ -209,8 +211,8 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     Ok(Invocation::Check(Box::new(check)))
 }
 
-/// Returns the first line of [`SERVICES`] whose name is a prefix of the uppercase plugin name
-/// `name`. As an exception, the `TCP` line requires an exact match.
+/// Returns the first line of [`SERVICES`] whose protocol name is a prefix of `name`, the plugin's
+/// name in uppercase. The protocol `TCP` is an exception, and must match exactly.
 fn find_service(name: &str) -> Option<&'static str> {
     SERVICES.lines().find(|line| match line.split('|').next() {
         Some("TCP") => name == "TCP",
@@ -256,7 +258,8 @@ fn default_check(service: &str, name: String) -> Check {
 }
 
 impl Check {
-    /// Applies the options in order, which matters because `-E` only affects later options.
+    /// Applies the options in order. The order matters because `-E`, which enables backslash
+    /// escapes, only affects the options after it.
     fn apply_options(&mut self, given: CommandLine) -> Result<(), String> {
         let mut host = given.word;
         let mut sni = None;

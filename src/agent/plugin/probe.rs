@@ -31,11 +31,11 @@ pub struct CheckResult {
     /// The response time, excluding any `--delay`.
     pub took: Duration,
     pub tls: Option<Tls>,
-    /// An address that was tried first but did not respond quickly.
+    /// A server address that was tried but did not respond in time, so that another address was
+    /// tried next.
     pub slow: Option<SocketAddr>,
-    /// Why the probe failed, or `None` on success. The plugin's exit status for
-    /// [`FailureKind::Refused`] is chosen with `--refuse`, and that for [`FailureKind::Mismatch`]
-    /// with `--mismatch`.
+    /// Why the probe failed, or `None` on success. `--refuse` sets the plugin's exit status for
+    /// [`FailureKind::Refused`], and `--mismatch` sets it for [`FailureKind::Mismatch`].
     pub failure: Option<Failure>,
     /// The `--verbose` trace, one step per line. Empty without that option.
     pub steps: String,
@@ -185,8 +185,8 @@ fn should_exchange(
 
     let failure = io_failure("TLS", &error);
     if failure.why != FailureKind::Unsupported {
-        // Report a failed handshake as `Closed`, so that its exit status is not affected by
-        // `--refuse` or `--mismatch`.
+        // Report a failed handshake as `Closed`, so that the plugin's state is always CRITICAL.
+        // `--refuse` and `--mismatch` can override the state for `Refused` and `Mismatch`.
         return Err(Failure { why: FailureKind::Closed, ..failure });
     }
     let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();

@@ -41,8 +41,8 @@ const WORKERS_MAX: usize = 8192;
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
-/// How long the last free worker delays a due probe, in the hope that a busy worker finishes. If
-/// none does, it has to spawn a new thread to replace itself.
+/// How long the last free worker waits before it starts a probe that is due. If a busy worker
+/// finishes in that time, no new thread has to be spawned to keep a worker free.
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
 /// Delay before retrying after a thread could not be spawned.
 const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -88,8 +88,9 @@ struct PoolState {
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
-    /// Whether any probe has finished since the last [`SPAWN_DELAY`] wait. If none has, the only
-    /// free worker spawns a new thread right away instead of waiting again.
+    /// Whether any probe has finished since a worker last waited for [`SPAWN_DELAY`]. The last free
+    /// worker waits that long before starting a probe, in the hope that a busy worker finishes and
+    /// no new thread is needed. It skips the wait if this is false.
     has_finished: bool,
     /// The lowest number of idle workers since `counted_at`.
     idle_min: usize,
@@ -106,7 +107,7 @@ struct PoolState {
 
 /// The prober's current load, and statistics since the agent started.
 pub struct Load {
-    /// The number of rows, which is one for each target that this agent probes.
+    /// The number of targets that this agent probes. (A row is one agent's view of one target.)
     pub rows: usize,
     /// The number of worker threads.
     pub workers: usize,
@@ -137,8 +138,8 @@ impl PoolState {
     /// Returns whether the calling worker should wait briefly before it starts a due probe.
     ///
     /// If the only free worker takes a probe, it has to spawn a replacement. Waiting gives a busy
-    /// worker the chance to finish first. To bound the delay, a worker waits only if some probe has
-    /// finished since the previous wait.
+    /// worker the chance to finish first, which makes the new thread unnecessary. To bound the
+    /// delay, a worker waits only if some probe has finished since the previous wait.
     fn take_spawn_delay(&mut self, now: Mono) -> bool {
         let is_due = self.schedule.next_at().is_some_and(|due| due <= now.after(EARLY_MAX));
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
@@ -149,11 +150,12 @@ impl PoolState {
         self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count()
     }
 
-    /// Looks at the next two probes, and returns the due time of the first one for which no idle
-    /// worker will wake in time.
+    /// Returns the due time of the first probe that no idle worker will wake up in time to start.
+    /// Only the next two probes are considered.
     fn first_uncovered_tick(&mut self) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().enumerate() {
-            // Each earlier probe will occupy one of the workers that are awake by this time.
+            // Each earlier probe occupies one worker. This probe has a worker only if more than
+            // that many will be awake by `tick`.
             if self.awake_by(tick) <= earlier_ticks {
                 return Some(tick);
             }
@@ -268,7 +270,8 @@ impl Prober {
         // busy. On later iterations it has been sleeping, so the cause is a stall, such as a
         // suspended host.
         let mut skip_reason = SkipReason::Workers;
-        // Starting a probe early must not force the pool to grow, so another worker has to be idle.
+        // Start a probe ahead of schedule only if another worker is idle. Otherwise the early start
+        // could force the pool to grow.
         let mut imminent_at =
             if pool.idle.is_empty() { None } else { pool.schedule.imminent_at(now) };
         loop {

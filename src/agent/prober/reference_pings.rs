@@ -11,7 +11,8 @@ use crate::probe::path::{HopPing, HopReply, Route};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, files};
 
-/// The file that preserves the hop counts of the gateway and the ISP's router across restarts.
+/// The file that stores how many hops away the gateway and the ISP's router are, so that they don't
+/// have to be rediscovered after a restart.
 pub(super) struct RouteFile {
     path: PathBuf,
     pub saved: Option<Route>,

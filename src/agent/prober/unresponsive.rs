@@ -25,8 +25,8 @@ use crate::sys::files;
 /// Maximum size of the file that stores probe results whose cause is still undecided.
 const FILE_BYTES_MAX: usize = 4 << 20;
 
-/// An on-disk copy of the probe results whose cause is still undecided, so that they survive if the
-/// agent is killed.
+/// An on-disk copy of the unanswered probes that have not yet been attributed to either the target
+/// or the agent's network. It keeps them from being lost if the agent is killed.
 pub(super) struct PendingFile {
     path: PathBuf,
     is_empty: bool,
@@ -58,9 +58,11 @@ impl PendingFile {
 }
 
 impl Prober {
-    /// Saves the probe results that are held back until their cause is known, if they have changed
-    /// since the last save. If another worker is already saving, this returns immediately and that
-    /// worker picks up the change.
+    /// Saves the pending results, if they have changed since the last save. These are unanswered
+    /// probes that are held back until it is known whether the agent's own network is at fault.
+    ///
+    /// If another worker is already saving, this returns immediately and that worker picks up the
+    /// change.
     pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
         while pool.path.held_changes != pool.saved_changes {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
@@ -175,8 +177,9 @@ impl Prober {
         self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
 
-    /// Retracts an internet outage that was only inferred from unresponsive hosts. A manager
-    /// requests this when other agents can't reach the same targets either.
+    /// Retracts the agent's guess that its internet connection is down, which was based only on
+    /// several hosts not responding. A manager requests this when other agents can't reach the same
+    /// targets either, which suggests that the targets are at fault.
     pub(crate) fn overrule_guess(&self) {
         self.update_path(PathMonitor::overrule_guess);
     }

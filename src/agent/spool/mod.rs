@@ -89,8 +89,8 @@ pub struct Spool {
     threads: Mutex<tests::Threads>,
 }
 
-/// The records of one agent run, or of one section of a run that was split after a snapshot
-/// restore.
+/// The records of one agent run, or a consecutive part of them. A run is split into parts when a
+/// restored VM snapshot makes the agent reuse sequence numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunPart {
     pub order: u64,
@@ -196,8 +196,8 @@ impl Spool {
     }
 
     /// Appends roughly `bytes` bytes of records, up to sequence number `until`, to `out`. The
-    /// records come from the files or the queue, and any that no longer exist are replaced with a
-    /// gap.
+    /// records come from the spool's files or its in-memory queue. Any that no longer exist are
+    /// replaced with a gap record, which marks them as missing.
     pub fn read(
         &self,
         follower: &mut Follower,
@@ -218,16 +218,16 @@ impl Spool {
             return Ok(());
         }
         if follower.next <= durable {
-            // The record was synced to disk, but its segment file is gone. If the run still has
-            // other segments, assume that another program removed the file. Otherwise assume that
-            // the agent deleted the whole run.
+            // The record was synced to disk, but its segment file is gone. If this epoch (one run
+            // of the agent) still has other segments, assume that another program removed the file.
+            // Otherwise assume that the agent itself deleted all of the epoch's segments.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
             let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
         } else {
             let queue = lock(&self.queue);
-            // The record may have been written to the file since `written` was read. If so, leave
-            // it for the next call, which reads it from there.
+            // The record may have been written to the segment file since `written` was read. In
+            // that case, skip the in-memory queue: the next call reads the record from the file.
             if follower.next > queue.written {
                 follower.read_lines(queue.lines.as_bytes(), until, bytes, now, out);
             }

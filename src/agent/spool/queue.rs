@@ -16,7 +16,7 @@ use crate::sys::journal::gap_line;
 pub const BATCH_BYTES: usize = 32 * 1024;
 /// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
-/// The capacity that the line buffer keeps when it is drained.
+/// The capacity, in bytes, to which `Queue::lines` may shrink after records are removed from it.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
 
 #[derive(Default)]
@@ -102,8 +102,9 @@ impl Queue {
         self.ready
     }
 
-    /// Returns the next batch of lines to write after record `last`, and whether the batch must be
-    /// synced promptly.
+    /// Returns the next batch of lines to write, and whether it must be synced promptly. `last` is
+    /// the sequence number of the last record in the journal. If the batch doesn't directly follow
+    /// that record, a gap record is prepended.
     pub fn take_batch(&mut self, last: u64) -> (String, bool) {
         let mut bytes = 0;
         for line in self.lines[self.written_bytes..].split_inclusive('\n') {

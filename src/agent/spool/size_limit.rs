@@ -24,8 +24,9 @@ use crate::sys::journal::{
 };
 use crate::sys::log;
 
-/// The desired number of segment files in a full spool, subject to the minimum and maximum segment
-/// size. Longer segments compact better, because each summary has statistics for every target.
+/// The desired number of segment files in a full spool. The actual number may differ, because
+/// segments have a minimum and a maximum size. A few large segments compact better than many small
+/// ones, because each segment's summary repeats the statistics for every target.
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -36,8 +37,9 @@ const RESERVES: usize = 4;
 /// Maximum size of a preallocated reserve file. Each file is a quarter of the segment size, capped
 /// at this value.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
-/// Minimum delay between writes to a preallocated reserve file. To reduce wear on flash storage, a
-/// large write extends the delay to one second for every 2 KB written.
+/// Minimum delay between writes to a reserve file, which is preallocated for use when the disk is
+/// full. To reduce wear on flash storage, the delay after a large write is longer: one second for
+/// every 2 KB written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
 /// Maximum size of a file into which several summaries are merged. Merging saves space because
 /// every file occupies whole disk blocks.
@@ -45,9 +47,10 @@ const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records to make room on a full disk. Other programs may
 /// take the freed space, so deleting without a pause could empty the spool for no gain.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
-/// The terminator that is written after the records in a preallocated reserve file. It looks like
-/// the start of a header line, so readers skip it along with the remainder of any partly
-/// overwritten line.
+/// The terminator that is written after the records in a preallocated reserve file. The file is
+/// overwritten in place, so the tail of an older line may follow the terminator. Because the
+/// terminator looks like the start of a header line, readers skip that whole line instead of
+/// counting it as damaged.
 const END: &str = "{\"base\":";
 
 /// The spool's size limits, and its preallocated files for use on a full disk.
@@ -62,10 +65,10 @@ pub(super) struct SpaceLimits {
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
-    /// The end of the grace period after startup. Until then, the lack of a preallocated reserve
-    /// file is no reason to delete old records from a full disk. Otherwise, an agent in a crash
-    /// loop would delete a segment on every start, because restarting resets the deletion timer
-    /// (`next_sacrifice`).
+    /// The end of the grace period after startup. Until then, a full disk doesn't cause old records
+    /// to be deleted merely because there is no preallocated reserve file to write to. Without this
+    /// period, an agent in a crash loop would delete a segment on every start, because restarting
+    /// resets the timer that spaces out deletions (`next_sacrifice`).
     grace_until: Mono,
 }
 
@@ -109,8 +112,8 @@ fn is_blank(path: &Path) -> bool {
 /// Overwrites a whole reserve file with filler. If the write fails, the file is not used again
 /// until the agent restarts.
 ///
-/// The whole file must be erased because records don't identify their run. Otherwise, if a later
-/// run wrote a shorter summary to the file, the leftover lines would be mistaken for that run's
+/// A partial erase would not be enough. A later run could write a shorter summary to the file, and
+/// since records don't identify their run, the leftover lines would be mistaken for that run's
 /// records.
 fn erase(path: &Path) {
     let Some(stamp) = files::stamp(path) else {
@@ -138,7 +141,8 @@ impl SpaceLimits {
         }
     }
 
-    /// Preallocates any missing reserve files, as far as disk space allows.
+    /// Creates any missing reserve files, as far as disk space allows. These files are preallocated
+    /// so that a summary of new records can still be saved when the disk is full.
     pub fn create_reserves(&self) {
         // Remove the single reserve file that earlier versions used.
         let _ = files::remove(&self.data.join("reserve"));
@@ -151,8 +155,8 @@ impl SpaceLimits {
         }
     }
 
-    /// Overwrites this run's preallocated reserve file with `text`. Returns false if there is no
-    /// usable file, or if it is too small.
+    /// Writes `text` to this run's reserve, a file that was preallocated for use when the disk is
+    /// full. Returns `false` if there is no usable reserve, or if it is too small.
     fn write(&mut self, text: &str) -> bool {
         if !self.own_reserve.as_deref().is_some_and(files::exists) {
             self.own_reserve = reserves(&self.data).find(|path| is_blank(path));
@@ -191,9 +195,9 @@ impl Spool {
     /// Writes a summary of the queued records to the preallocated reserve file. If the queue is
     /// more than half full, the summary also replaces the queued records.
     ///
-    /// Returns true if the summary fit in the file and the queue is now at most half full. During
-    /// the grace period after startup (until `grace_until`), only the queue matters if there is no
-    /// reserve file yet.
+    /// Returns true if there is no need to free disk space: the summary fit in the file, and the
+    /// queue is now at most half full. During the grace period after startup (until `grace_until`),
+    /// a missing reserve file is treated as if the summary had fit.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -232,10 +236,12 @@ impl Spool {
         }
     }
 
-    /// Appends a segment's summary (`text`) to the preceding segment, and deletes the original
-    /// segment. Returns false unless the preceding segment exists and has already been compacted.
+    /// Appends a segment's summary (`text`) to the preceding segment, and then deletes the
+    /// summarised segment. Does nothing and returns `false` if the preceding segment is missing or
+    /// has not been compacted yet.
     ///
-    /// Between the two steps, both files cover the same records. Readers skip the duplicates.
+    /// Between the append and the deletion, both files cover the same records. Readers skip the
+    /// duplicates.
     fn merge_summary(&self, segment: &Segment, text: &str) -> Result<bool> {
         let SegmentHeader { epoch, last, .. } = segment.base;
         let before = lock(&self.index).locate(epoch, last).cloned();
@@ -290,16 +296,18 @@ impl Spool {
         Ok(true)
     }
 
-    /// Compacts a segment by replacing its ordinary results with summary records.
+    /// Compacts a segment by replacing its ordinary results with summary records. Records that a
+    /// manager has been sent but has not acknowledged are left as they are.
     ///
-    /// Segments can overlap after a failed sync. `edges` holds the boundaries of those that overlap
-    /// this one, and no summary spans such a boundary. Records that are in flight to a manager are
-    /// not summarised.
+    /// Segments can overlap after a failed sync. `edges` holds the points at which other segments
+    /// start or end within this one. No summary spans such a point, because a reader may switch
+    /// segments there.
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
         boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
-        // Pass 0 so that isolated failures don't start new summary entries. This saves space, but
-        // loses the exact times of recovery.
+        // Pass 0 so that `compact` keeps a target's successful probes before and after an isolated
+        // failure in the same summary entry. This saves space, but loses the exact time at which
+        // the target recovered.
         let text = compact(segment, &boundaries, 0);
         if let Some(text) = &text {
             if self.merge_summary(segment, text).unwrap_or(false) {
@@ -308,8 +316,8 @@ impl Spool {
             shrink(&segment.path, text)?;
         }
         // Mark the segment as compacted even if it couldn't be read or didn't shrink, so that it
-        // gets dropped rather than retried. A write error returns early above and leaves it
-        // unmarked, so compaction is retried after the next successful sync.
+        // gets dropped rather than retried. After a write error we don't get here, so that segment
+        // stays unmarked and is retried after the next successful sync.
         lock(&self.index).mark_compacted(segment, text.as_deref())
     }
 }

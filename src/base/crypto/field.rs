@@ -23,7 +23,8 @@ pub struct PrimeField<const N: usize> {
 impl<const N: usize> PrimeField<N> {
     /// Precomputes the Montgomery constants for a modulus, which must be odd.
     pub const fn new(prime: Number<N>) -> PrimeField<N> {
-        // Newton's iteration: each step doubles the number of correct bits.
+        // Compute the inverse of the prime modulo 2^64 by Newton's iteration. Each step doubles the
+        // number of correct bits.
         let mut inverse = 1u64;
         let mut bits = 1;
         while bits < 64 {
@@ -32,9 +33,10 @@ impl<const N: usize> PrimeField<N> {
         }
         let inverse = inverse.wrapping_neg();
         let mut field = PrimeField { prime, inverse, one: small(0), square: small(0) };
-        // Compute R * R modulo the prime. Start at the highest power of two below the prime and
-        // double it up to 2^N * R, saving R on the way. That is 2^N in Montgomery form, so six
-        // squarings give 2^(64 * N) = R in Montgomery form, which is R * R.
+        // Compute R * R modulo the prime, where R = 2^(64 * N). Start at the highest power of two
+        // below the prime, and keep doubling. Save R on the way, and stop at 2^N * R, which is 2^N
+        // in Montgomery form. Six squarings turn that into the Montgomery form of 2^(64 * N) = R,
+        // which is R * R.
         let mut power = small(0);
         let mut count = bit_len(&prime) - 1;
         power[count / 64] = 1 << (count % 64);

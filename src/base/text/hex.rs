@@ -14,7 +14,7 @@ pub(crate) fn decode_digit(digit: u8) -> Option<u8> {
     char::from(digit).to_digit(16).map(|value| value as u8)
 }
 
-/// Returns the byte that two digits encode, or `None` if either character is not a digit.
+/// Returns the byte that two hex digits encode, or `None` if either is not a hex digit.
 pub(crate) fn decode_pair(high: u8, low: u8) -> Option<u8> {
     Some(decode_digit(high)? * 16 + decode_digit(low)?)
 }

@@ -145,9 +145,9 @@ impl Zone {
 
     /// Parses a POSIX `TZ` rule, and uses the rule as the zone's name.
     ///
-    /// POSIX offsets are positive west of Greenwich, so `JST-9` means UTC+9. If the sign is easy to
-    /// misread, the name is rewritten in the explicit form that the configuration accepts, here
-    /// `<+09>-9`.
+    /// POSIX offsets are positive west of Greenwich, so `JST-9` means UTC+9. Because this is easy
+    /// to misread, a rule that has an offset but no DST gets a name that also shows the
+    /// conventional sign, here `<+09>-9`. This is the form that the configuration accepts.
     pub fn from_posix_rule(text: &str) -> Option<Zone> {
         let rule = Rule::parse(text)?;
         if rule.is_unambiguous(text) {

@@ -6,9 +6,9 @@
 //!
 //! - A blind spot opens an incident once its grace period is over and it has lasted for
 //!   `group_wait`. All targets with the same agent and cause share that incident.
-//! - If a blind spot is detected late because its target is probed less often, it joins the
-//!   incident without a message. If the target was still being checked after the message was sent,
-//!   it opens a new incident instead.
+//! - A blind spot may be detected after the incident was reported, because its target is probed
+//!   less often. It then joins the incident without a further message. However, if its target has
+//!   been checked successfully since the report, it opens a new incident.
 //! - A blind spot opens no incident if another message to this receiver already explains it.
 //! - An incident ends when the state of all its unmuted targets is known again.
 //!
@@ -78,8 +78,9 @@ pub(super) fn other_agents() -> Name {
     OTHER_AGENTS.parse().expect("a valid name")
 }
 
-/// Determines which incidents to open and which to close. Changes that need no message are applied
-/// directly to `incidents`.
+/// Determines which incidents to open and which to close. An incident is a set of targets that one
+/// agent can't check for the same reason. Changes that need no notification are applied directly to
+/// `incidents`.
 pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> Review {
     let mut review =
         Review { has_edited: drop_removed_targets(incidents, observer), ..Review::default() };
@@ -157,8 +158,9 @@ impl Incident {
         }
     }
 
-    /// Returns whether `spot` belongs to this incident: it has the same agent and cause, and its
-    /// target hasn't been checked successfully since the incident was reported.
+    /// Returns whether `spot`, a target that an agent can't check, belongs to this incident. It
+    /// does if the agent and the cause are the same, and the target hasn't been checked
+    /// successfully since the incident was reported.
     fn covers(&self, spot: &BlindSpot<'_>) -> bool {
         self.agent == *spot.agent
             && self.cause == spot.cause
@@ -166,8 +168,8 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns when the last of the incident's unmuted targets became checkable again, or `None` if
-    /// the incident is still open.
+    /// Returns the time by which all of the incident's unmuted targets could be checked again, or
+    /// `None` if the incident is still open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
@@ -202,8 +204,9 @@ impl AgentReview {
     }
 
     /// Returns the agent's condition: `Trouble` if it has an open incident, and `Fine` otherwise.
-    /// Returns `None` instead of `Trouble` if no incident has just opened or ended and all affected
-    /// targets are muted.
+    ///
+    /// Returns `None` instead of `Trouble` if there is nothing to announce, because all affected
+    /// targets are muted and no incident has just opened or ended.
     pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();
@@ -215,7 +218,8 @@ impl AgentReview {
         is_audible.then_some(Condition::Trouble.since(since))
     }
 
-    /// Returns a one-line description of the changes, followed by the incidents that remain open.
+    /// Returns one line that says which targets the agent can no longer check, which it can check
+    /// again, and which it still can't check.
     pub fn text(&self, agent: &Name, observer: &Observer<'_>) -> String {
         let agent = match agent.as_str() {
             OTHER_AGENTS => "another agent".to_string(),

@@ -72,8 +72,8 @@ pub(super) struct AnnouncedTarget {
     pub announced: Option<TimedCondition>,
     /// The last announced condition of the target's TLS certificate.
     pub certificate: Option<TimedCondition>,
-    /// The last announced partial outage condition: whether the target is down for only some of its
-    /// agents.
+    /// What was last announced about whether the target has a partial outage, such as being down
+    /// for only some of its agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
@@ -125,7 +125,8 @@ impl Board {
         }
         let previous = announced.replace(current);
 
-        // Don't emit an event for a target whose first known condition is healthy.
+        // Don't emit an event if the first known condition is healthy, unless the subject is an
+        // agent.
         let is_agent = matches!(what, SubjectIndex::Agent(_));
         if previous.is_none() && current.condition == Condition::Fine && !is_agent {
             return;
@@ -233,8 +234,8 @@ impl Board {
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.timelines.row(row).state() {
             State::Stale => false,
-            // Include a pair whose latest probe failed, even if there are too few failures yet to
-            // declare the target down.
+            // If the state is still unknown, count the pair as being probed only if its latest
+            // probe failed. It may then be down, but have too few failures so far to confirm it.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
         });
@@ -249,8 +250,8 @@ impl Board {
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
-            // The time at which the agent reports having lost its network. `Wall(0)` means that the
-            // agent is online, and `None` means that its state is unknown.
+            // When the agent lost its network, according to its own report. `Wall(0)` means that
+            // the network is up, and `None` means that its state is unknown.
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {

@@ -42,7 +42,7 @@ pub(super) struct DirtySet {
     /// The targets that have an announced problem, including certificate problems and partial
     /// outages.
     pub failing: BTreeSet<TargetNo>,
-    /// Targets that are stale or unknown.
+    /// The targets that the manager has lost track of, because their state is stale or unknown.
     pub lost: BTreeSet<TargetNo>,
 }
 

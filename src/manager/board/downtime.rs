@@ -60,8 +60,9 @@ impl Board {
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// If `change` ends a down or slow period, records how much of that period doesn't count as
-    /// downtime. These gaps are unmeasured time and excluded maintenance windows.
+    /// If `change` ends a down or slow period, sets its `uncounted_ms` to the total length of the
+    /// gaps in that period. A gap is time that doesn't count as downtime, because it was not
+    /// measured or fell in a maintenance window that is excluded from uptime.
     pub(super) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return change };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
@@ -78,7 +79,8 @@ fn is_problem(state: State) -> bool {
     matches!(state, State::Down | State::Slow)
 }
 
-/// Returns the periods without a known state that began while the target was down or slow.
+/// Returns the periods in which the target's state was unknown and its last known state was down or
+/// slow.
 fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();
     let mut has_problem = false;

@@ -48,8 +48,8 @@ pub struct Event {
     pub change: Option<Change>,
 }
 
-/// The recent events and announced conditions, which are stored in `events.json` so that they
-/// survive a restart.
+/// The recent events, and the last announced state of each target or uplink that has a problem.
+/// They are stored in `events.json` so that they survive a restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SavedAnnouncements {
     /// The most recent events, oldest first.
@@ -66,8 +66,9 @@ pub struct SavedAnnouncements {
     /// The time of the fleet file edit from which the saved target names were taken. If targets
     /// were renamed after that edit, the names must be updated when the state is restored.
     pub named_at: Option<Wall>,
-    /// The periods within each target's outages that don't count as downtime, as `(start, end)`
-    /// pairs.
+    /// The parts of each target's outages that don't count as downtime, as `(start, end)` pairs.
+    /// These are periods in which its state was unknown, and maintenance windows that are excluded
+    /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
 }
 
@@ -360,8 +361,9 @@ impl AnnouncedTarget {
         self.announced.filter(|fact| fact.condition == Condition::Down).map(|fact| fact.since)
     }
 
-    /// Returns whether an outage counts as already recorded: it overlaps a recorded outage, or the
-    /// list is full and the outage is older than every entry.
+    /// Returns whether an outage counts as already recorded, because it overlaps one in
+    /// `finished_outages`. If that list is full, an outage older than its entries also counts,
+    /// because it may have been dropped from the list.
     fn has_recorded(&self, outage: &Span) -> bool {
         let is_full = self.finished_outages.len() == ENDED_MAX;
         (is_full && outage.until <= self.finished_outages[0].until)

@@ -14,8 +14,8 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// Minimum number of targets that must fail for both of two agents before the failures are blamed
-/// on the targets, rather than on an agent's internet connection.
+/// Minimum number of targets that two agents at different locations must both see failing. Only
+/// then are the failures blamed on the targets, rather than on an agent's internet connection.
 const SHARED_MIN: usize = 2;
 /// How often to check whether results from other agents disprove an agent's suspicion that its
 /// internet connection is down.
@@ -39,8 +39,8 @@ pub(super) struct Guess {
 }
 
 impl LiveAgent {
-    /// Returns the start of an internet outage that the agent suspects but has not measured, or
-    /// `None` if there is no such outage.
+    /// Returns when the agent's internet connection went down, if the agent only inferred this from
+    /// unresponsive hosts and has no router to ping for confirmation. Returns `None` otherwise.
     fn guessed_since(&self, now: Wall) -> Option<Wall> {
         let fault = self.connected_link()?.path?.line?;
         (fault.evidence == PathEvidence::Guess).then(|| self.clock(now)(fault.since))
@@ -89,9 +89,9 @@ impl Board {
 
     /// Returns the internet outage that an agent suspects, if any.
     ///
-    /// After the manager overrules a suspicion, the agent stops reporting it. The overruled
-    /// suspicion is still returned for as long as the agent has no router to ping, and so can only
-    /// guess.
+    /// An agent stops reporting a suspected outage once the manager has told it that its connection
+    /// works. That overruled suspicion is still returned while the agent has no router to ping, so
+    /// that the manager keeps reviewing it and repeating its message.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {

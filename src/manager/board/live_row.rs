@@ -126,8 +126,9 @@ impl LiveRow {
         (&self.target.name, &self.agent)
     }
 
-    /// Returns the timeline to display: the provisional one while the agent is delivering a
-    /// backlog, and the recorded one otherwise.
+    /// Returns the timeline to display. While the agent is delivering a backlog, this is a
+    /// provisional timeline that already includes its latest results. Otherwise it is the timeline
+    /// built from its records.
     pub(super) fn current(&self) -> &RowTimeline {
         self.present.as_deref().unwrap_or(&self.timeline)
     }
@@ -190,12 +191,13 @@ impl LiveRow {
         }
     }
 
-    /// Applies the latest result that an agent sent separately from its stream of records.
+    /// Applies a target's latest result, which the agent sent separately from its stream of
+    /// records.
     ///
-    /// `began` is when the current series of successes or failures started. A failure is counted
-    /// once for each probe interval since then, except for intervals that were already counted.
-    /// `manager_time` converts the agent's timestamps to the manager's clock. If `is_behind` is
-    /// set, the result is provisional until the agent has delivered its backlog.
+    /// `began` is when the current series of successes or failures started. For a series of
+    /// failures, one failure is counted per probe interval since `began`, skipping intervals that
+    /// were already counted. `manager_time` converts the agent's timestamps to the manager's clock.
+    /// If `is_behind` is set, the result is provisional until the agent has delivered its backlog.
     pub fn apply_latest_result(
         &mut self,
         finding: RowResult,
@@ -267,9 +269,9 @@ impl LiveRow {
         heartbeat::is_waiting(*why, text)
     }
 
-    /// Discards the provisional timeline once the agent has delivered its backlog. If the backlog
-    /// had no result for this target, the provisional timeline is kept as the permanent one
-    /// instead.
+    /// Discards the provisional timeline, which showed the agent's latest results while its backlog
+    /// was still arriving. If the backlog had no result for this target, the provisional timeline
+    /// becomes the permanent one instead.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
             if self.timeline.last.is_none() {

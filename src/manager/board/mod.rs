@@ -130,8 +130,8 @@ pub struct Board {
     dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
-    /// The sequence number of the most recent finished outage to be reported. Muted and suppressed
-    /// outages get no number.
+    /// Finished outages are numbered as they are reported, and this is the last number used. Muted
+    /// and suppressed outages get no number.
     ended: u64,
     /// The state that was saved before a restart, if any. It is kept here until the first fleet is
     /// set.
@@ -151,13 +151,13 @@ pub struct Board {
     zone: Zone,
     /// The time zones of the groups that have their own.
     group_zones: HashMap<Name, Zone>,
-    /// When the board was first given a fleet, or zero until then.
+    /// When the board first received a fleet configuration, or zero if it has not received one yet.
     started_at: Wall,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// When the last result arrived that showed whether a target is up or down, and the shortest
-    /// probe interval among the targets with such results. Together, they determine when the next
-    /// result is overdue.
+    /// The arrival time of the last conclusive result (one that shows a target to be up or down),
+    /// and the shortest probe interval among the targets that are producing such results. Together,
+    /// they determine when the next result is overdue.
     last_usable_result: (Wall, Duration),
     /// Whether the records come from a replay of stored history instead of from live agents.
     pub(crate) is_rehearsal: bool,

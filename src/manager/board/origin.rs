@@ -1,4 +1,5 @@
-//! Locates an agent in the network, from the addresses of its connection to the manager.
+//! Determines which network an agent is in, and whether two agents are at different locations. This
+//! is based on the IP addresses at both ends of each agent's connection to the manager.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
 
@@ -13,7 +14,8 @@ pub(crate) struct Origin {
     is_translated: bool,
 }
 
-/// A network within which private addresses are unambiguous.
+/// A private address space. The same private address can refer to different hosts in different
+/// networks, so it identifies a host only together with its `Network`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Network {
     /// The manager's own network, including the private networks that the manager reaches without
@@ -33,7 +35,8 @@ impl Origin {
         Origin { agent, manager: manager.to_canonical(), is_translated }
     }
 
-    /// Returns the origin of the connection `socket`, or `None` if it is not an IP connection.
+    /// Returns the addresses at both ends of an agent's connection, or `None` if it is not an IP
+    /// connection. `reported` is the address that the agent sees at its own end.
     pub fn of(socket: &TcpStream, reported: Option<IpAddr>) -> Option<Origin> {
         Some(Origin::new(socket.peer_addr().ok()?.ip(), socket.local_addr().ok()?.ip(), reported))
     }

@@ -18,11 +18,13 @@ use crate::model::Wall;
 pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
 
 impl Board {
-    /// Evaluates whether a target has a partial outage, and tracks certificate mismatches.
+    /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
+    /// seeing different certificates.
     ///
-    /// The first return value is the condition, or `None` if it is not known. If the agents
-    /// disagree but have not yet done so for [`PARTIAL_OUTAGE_DELAY`], the second value is when
-    /// that delay ends.
+    /// The first return value says whether there is a partial outage, or is `None` if that is not
+    /// known. A disagreement between the agents only counts once it has lasted for
+    /// [`PARTIAL_OUTAGE_DELAY`]. During that delay, the second value is the time at which the delay
+    /// ends.
     pub(super) fn evaluate_partial_outage(
         &mut self,
         target: TargetNo,
@@ -59,9 +61,10 @@ impl Board {
         (Some(condition.since(since)), (due > now).then_some(due))
     }
 
-    /// Returns the last announced condition of the target's partial outage, if the current results
-    /// still confirm it. Returns `None` otherwise, for example if the agent that could not reach
-    /// the target has disconnected.
+    /// Returns what was last announced about whether the target has a partial outage (is down for
+    /// only some of its agents). Returns `None` if the current results no longer confirm that
+    /// announcement, for example because the agent that could not reach the target has
+    /// disconnected.
     pub(super) fn confirmed_partial_outage(&self, target: TargetNo) -> Option<TimedCondition> {
         let fact = self.targets[target].partial_outage?;
         if self.timelines.target(target).state().is_responding() != Some(true) {
@@ -102,8 +105,8 @@ impl Board {
 /// it.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
-        // After a restart, some agents report later than others. Until this one does, assume that
-        // it may still see the target down.
+        // After a restart, some agents report later than others. Until this agent reports, assume
+        // that the target may still be down from its location.
         State::Unknown => true,
         State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
         _ => false,

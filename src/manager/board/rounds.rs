@@ -61,7 +61,8 @@ impl Rounds {
         has_events
     }
 
-    /// Returns how long to wait before the next round if no input arrives.
+    /// Returns how long to wait before the next evaluation round, unless new input triggers one
+    /// sooner.
     pub fn time_until_next(&self, now: Wall) -> Duration {
         MAX_ROUND_INTERVAL.min(self.observe_at.since(now))
     }

@@ -49,8 +49,9 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent's count of unresolved targets can exceed the number that it lists. Assume that any
-    // selected target with a host name could be one of the unlisted ones.
+    // The agent counts all targets whose host names can't be resolved (`unresolved`), but may name
+    // only some of them (`stale`). Assume that any selected target with a host name could be among
+    // the rest.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;

@@ -36,9 +36,9 @@ pub struct BlindSpot<'a> {
     /// The earliest time at which the problem may be reported. This is when the grace period has
     /// expired for every agent that probes the target.
     pub(crate) due: Wall,
-    /// The last time that the target was added, was unmuted or had a conclusive result. The current
-    /// problem began after this time, so any notification sent before it was about an earlier
-    /// problem.
+    /// The latest of three times: when the target was added, when it was last unmuted, and when it
+    /// last had a conclusive result. The current blind spot began after this time, so any
+    /// notification sent before then was about an earlier one.
     pub(crate) fine_at: Wall,
     /// Whether the target can't be checked because of a problem that is already reported for the
     /// agent itself, such as a disconnection or an uplink outage.
@@ -59,8 +59,9 @@ pub enum Visibility {
 }
 
 impl Board {
-    /// Returns the reasons why stale or unknown targets can't be checked. Includes targets that are
-    /// still in the grace period before the problem is reported, but omits muted targets.
+    /// Returns the reasons why agents can't check the targets whose state is stale or unknown.
+    /// Muted targets are omitted. A target is included even if its problem is too recent to be
+    /// reported yet.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
@@ -93,11 +94,12 @@ impl Board {
         spots
     }
 
-    /// Returns whether a gap in a target's replayed history may have a harmless explanation, such
-    /// as the manager having been stopped.
+    /// Returns whether a gap in a target's results may have a harmless explanation, for example
+    /// that the manager was not running. Such a gap is not reported as a blind spot when stored
+    /// history is replayed.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // A disconnected agent is also inconclusive if it has no results for the target at all,
-        // because the target may not have been in the fleet yet.
+        // The gap may also be harmless if the agent was disconnected and has no results for the
+        // target at all, because the target may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
@@ -325,9 +327,9 @@ impl LiveAgent {
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A storage problem doesn't explain why a target can't be checked. Any other problem
-            // that would explain it goes unreported, because a notification names only the most
-            // severe one.
+            // A storage problem doesn't explain why a target can't be checked. The agent may also
+            // have a problem that does, but that one wasn't announced, because a notification names
+            // only the most severe problem.
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,

@@ -1,10 +1,11 @@
 //! Explains why an agent was disconnected or offline, based on the timeline of its site.
 //!
 //! The cause of a disconnection is in the records that the agent delivers when it reconnects, so
-//! the reconnection is announced only after that backlog has arrived, or after a short timeout. If
-//! the records show no fault, either the manager was unreachable or the agent could not test its
-//! internet connection. This module distinguishes these cases by checking what happened to the
-//! other agents during that time.
+//! the reconnection is announced only after that backlog has arrived, or after a short timeout.
+//!
+//! If the records show no fault, there are two possibilities: the manager was unreachable, or the
+//! agent's internet connection failed and the agent had no way to detect that. This module tells
+//! them apart by checking what happened to the other agents during that time.
 
 use std::time::Duration;
 
@@ -32,12 +33,13 @@ const RECENT_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct LiveSite {
     records: SiteRecords,
-    /// The disconnections whose cause has been assessed, oldest first.
+    /// The agent's past disconnections from the manager, oldest first. A disconnection is added
+    /// only after the manager has tried to determine its cause.
     absences: Vec<Absence>,
     /// The time of the last contact before a disconnection whose cause has not been assessed yet.
     pub lost_at: Option<Wall>,
-    /// The latest disconnection that counts as a site outage with an unknown cause, if it has yet
-    /// to be handed over for saving.
+    /// The latest disconnection that was classified as a site outage with an unknown cause. It is
+    /// cleared when the agent's link takes it to save it in the agent's state file.
     unsaved: Option<Span>,
 }
 
@@ -143,16 +145,19 @@ impl Board {
         }
     }
 
-    /// Returns whether a disconnection during `span` points to a site outage that the site's
-    /// timeline doesn't show. That is the case if the agent paused its probing, or if there is no
-    /// evidence that its internet connection worked or that the problem was on the manager's side.
+    /// Returns whether a disconnection during `span` suggests a site outage that is missing from
+    /// the site's timeline.
+    ///
+    /// It does if the agent stopped probing. Otherwise, an outage is assumed unless there is
+    /// evidence that the agent's internet connection worked, or that the manager was asleep or
+    /// offline.
     fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         let timeline = self.site_timeline(index, now);
         if !timeline.outages_within(span).is_empty() {
             return false;
         }
-        // A gap in the results only shows that probing paused if no records were lost. Otherwise
-        // the agent may have kept probing and had to delete the results.
+        // A gap in the results proves that probing paused only if no records were lost. If some
+        // were, the agent may have kept probing and later had to delete the results.
         let has_all_records = timeline.running.iter().any(|running| {
             running.from <= span.from && span.until <= running.until.after(SIGNIFICANT)
         });
@@ -177,15 +182,16 @@ impl Board {
     }
 
     /// Returns whether there is evidence that an agent's internet connection worked throughout
-    /// `span`, given that the agent has recorded no fault.
+    /// `span`. Assumes that the agent recorded no fault in that period.
     fn had_working_line(&self, index: AgentNo, span: Span) -> bool {
         let Some(link) = &self.agents[index].link else { return false };
         let mut public_rows = RowNo::all(&self.rows).filter(|row| {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // The agent can only test its internet connection if it talks to a public address (a target
-        // or the manager). Trust its diagnosis only in that case.
+        // The absence of a recorded fault is evidence only if the agent could have detected one.
+        // For that, it must talk to a public address (a target or the manager) and have a router to
+        // ping.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -243,9 +249,8 @@ impl Board {
         SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 
-    /// Describes the causes of the outages at an agent's site during the period that `change` ends.
-    /// These explain why the agent was disconnected or had no network. Returns `None` if no cause
-    /// is known.
+    /// Describes why an agent was disconnected or had no network before `change`, based on the
+    /// outages at its site during that time. Returns `None` if no cause is known.
     pub(super) fn describe_site_outage(
         &self,
         index: AgentNo,

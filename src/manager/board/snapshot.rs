@@ -62,15 +62,16 @@ pub struct RowStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OverallStatus {
     pub state: State,
-    /// When the target entered its current state. If the combined timeline ends in a different
-    /// state, this falls back to the latest time at which one of the agents saw the target enter
-    /// the current one.
+    /// When the target entered its current state. For a state other than up, slow or down, this is
+    /// the latest time at which any one agent's view of the target entered that state. A stale
+    /// state counts from the last result.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
     /// Whether the target's certificate expires soon or is invalid.
     pub cert_due: bool,
-    /// Whether the target is responding overall but down for at least one agent.
+    /// Whether at least one agent sees the target as down, although the combined state from all
+    /// agents says that it is responding.
     pub is_partly_down: bool,
     /// The start of the partial outage, if one has been announced.
     pub partial_outage_since: Option<Wall>,

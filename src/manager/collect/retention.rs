@@ -31,8 +31,8 @@ use crate::sys::threads::lock;
 /// divided. Only whole segments can be deleted, so each should be a small part of the share.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum number of isolated probe failures whose exact recovery time is preserved when results
-/// are compacted into summaries. The limit applies to each target in each half hour.
+/// Maximum number of isolated probe failures, per target and half hour, for which compaction
+/// preserves the exact recovery time. Each one takes an extra entry in the summary.
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are deleted to make space for new ones. The
 /// agents can be expected to buffer their new records for this long.

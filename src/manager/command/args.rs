@@ -184,8 +184,8 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         return Ok(path);
     }
 
-    // Check the data directory first. If the user probably meant the installed service, this fails
-    // with a more helpful hint to use `sudo`.
+    // There is no fleet file. If the user probably meant the installed service, `data_dir` fails
+    // with a hint to use `sudo`, which is more helpful than the error below.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \

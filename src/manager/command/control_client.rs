@@ -26,8 +26,8 @@ pub const SUMMARY: &str = "summary";
 /// at an address. The response is the menu command that adds this agent, or empty if there is no
 /// such agent.
 pub const FREE_AGENT: &str = "free agent";
-/// Request to check which of the given patterns have recorded data. The response lists those that
-/// match either a removed target or a group that has any history.
+/// Request to check which of the given patterns have recorded data. The response lists the patterns
+/// that match a removed target, or that match a group that has ever contained a target.
 pub(crate) const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
 /// been removed from the fleet.

@@ -145,9 +145,9 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
 
 /// Removes a revoked agent from the fleet, and returns the message for the user.
 ///
-/// If the agent is the only one assigned to a target, it stays in the fleet as a placeholder for a
-/// replacement machine. Otherwise that target would be left with no named agents, and so would be
-/// probed by all of them.
+/// If the agent is the only one assigned to some target, the agent stays in the fleet as a
+/// placeholder for a replacement machine. Removing it would leave that target with no assigned
+/// agents, which would make every agent probe it.
 fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String> {
     let path = path.display();
     let error = match fleet.remove_agent(name) {

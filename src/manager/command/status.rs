@@ -128,7 +128,8 @@ pub fn summary(core: &Core) -> String {
     )
 }
 
-/// Handles `status` in the running manager. With `--check`, fails if no agent probes the targets.
+/// Handles the `status` command in the running manager. With `--check`, it fails if the fleet has
+/// targets but no agents.
 pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     if args.flag("--check") {
         let description = describe_monitoring(core);

@@ -68,7 +68,8 @@ fn environment_warnings(fleet: &Fleet) -> Vec<String> {
     warnings
 }
 
-/// Warns about targets that are valid but unlikely to work as their author expects.
+/// Returns warnings about targets that are valid but likely to cause trouble: those whose name
+/// starts with `-`, and those with a link-local IPv6 address but no interface.
 fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
     fleet.targets.iter().filter_map(|target| {
         let name = &target.name;

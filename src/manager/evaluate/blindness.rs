@@ -66,7 +66,7 @@ impl Blindness {
     }
 }
 
-/// The outcome of the latest probe that was due.
+/// The outcome of an agent's latest probe of a target, or the reason why there is no usable result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LatestProbe {
     /// There is no result, or it is too old.
@@ -100,8 +100,8 @@ pub(crate) struct Evidence {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
-    /// While the agent is delivering a backlog, when its latest result for any target arrived.
-    /// `None` at other times.
+    /// When the latest result for any of the agent's targets arrived, or `None` if the agent is not
+    /// delivering a backlog.
     pub backlog_at: Option<Wall>,
     pub interval: Duration,
     pub timeout: Duration,
@@ -144,8 +144,8 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 
 fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // When a new target's first result is due. This allows enough time even if many targets were
-    // added at once.
+    // The time by which a new target's first result is due, even if many targets were added at
+    // once.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

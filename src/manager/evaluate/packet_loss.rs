@@ -106,7 +106,8 @@ impl Loss {
 
     /// Returns the numbers of lost and total packets in the latest probe.
     pub(crate) fn last_share(&self) -> Ratio {
-        // Most probes send one packet, which needs no count of 128 bits.
+        // Fast path: most probes send a single packet, so read its bit directly instead of counting
+        // the set bits of a `u128`.
         if self.last_count == 1 {
             return Ratio(self.retransmitted as u64 & 1, 1);
         }

@@ -38,7 +38,7 @@ pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
     if is_irrelevant { 0 } else { host_no(&address.host) }
 }
 
-/// The buffers for routing one agent's records.
+/// Routes one agent's records to the timelines of its targets, buffering them where necessary.
 #[derive(Debug, Default)]
 pub struct RecordRouter {
     /// The periods in which the agent had targets that test its uplink. During these periods, the
@@ -76,7 +76,8 @@ impl RecordRouter {
     ) -> bool {
         let at = manager_time(record.at);
         if let Body::Result(sample) = &record.body {
-            // Fast path: most records are results, so look up their target only once.
+            // Fast path for probe results, which make up most records. Look up the row once and
+            // reuse it, instead of looking it up again by name to emit the result.
             let Some(row) = find(&sample.target, at) else { return false };
             self.catch_up(&sample.target, at, &mut by_name(&find, emit));
             let row_record = self.row_record(sample, at);
@@ -146,8 +147,9 @@ impl RecordRouter {
         }
     }
 
-    /// Buffers a result if the probe got no response and the agent did not report whether its
-    /// network worked. Returns whether the result was buffered.
+    /// Buffers a result if the probe got no response and the agent did not report whether its own
+    /// network was working. Later results will show whether the target or the network was at fault.
+    /// Returns whether the result was buffered.
     fn hold_back(
         &mut self,
         sample: &Sample,
@@ -177,8 +179,9 @@ impl RecordRouter {
         waits
     }
 
-    /// Emits the buffered results whose cause is now known. If the agent's network was down, a
-    /// result is emitted as [`RowRecord::Unknown`].
+    /// Emits buffered results of unanswered probes, once it has been decided whether the target or
+    /// the agent's own network was at fault. If it was the network, the result is emitted as
+    /// [`RowRecord::Unknown`].
     fn release_unanswered(
         &mut self,
         may_answer: fn(AddressScope) -> bool,
@@ -229,9 +232,9 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// Emits, for all targets, the buffered results from summary records that are earlier than
-    /// `end`. Also emits all buffered unanswered probes, because no more evidence about their cause
-    /// will arrive.
+    /// Emits the buffered results earlier than `end` that were reconstructed from summary records,
+    /// for all targets. Also emits all unanswered probes that were held back until their cause was
+    /// known, because no more evidence will arrive.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
         let targets: Vec<Name> = self.summaries.keys().cloned().collect();
@@ -244,8 +247,9 @@ impl RecordRouter {
 /// Like [`Emit`], but identifies the target by its name at the time of the record.
 type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// Adapts `emit` to take target names. The target of a buffered result is looked up only when the
-/// result is emitted, because it may have left the fleet in the meantime.
+/// Wraps `emit` in a callback that takes a target name and looks it up with `find`. The lookup is
+/// deferred until a result is emitted, because the target may have been removed from the fleet
+/// while the result was buffered.
 fn by_name<R>(
     find: &impl Fn(&Name, Wall) -> Option<R>,
     emit: &mut Emit<'_, R>,
@@ -259,9 +263,9 @@ fn by_name<R>(
 
 /// Returns the timeline input for one result that was reconstructed from a summary record.
 ///
-/// The total latency, `us`, stands in for the connect time. That time is capped just below one
-/// second so that it isn't counted as packet loss. Probes that took longer to connect are never
-/// summarized.
+/// Summaries don't store the connect time, so the total latency, `us`, is used instead. It is
+/// capped just below one second, because a longer connect time would be counted as a lost SYN. The
+/// cap hides no real loss, because probes that took that long to connect are never summarized.
 fn summarized_result(us: u64) -> RowRecord {
     RowRecord::Result { answered_us: Some(us), packets: Some(Packets::Connected(us.min(999_999))) }
 }

@@ -17,7 +17,8 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// Each row may store one outage cause for every this many state changes that it may store.
+/// The ratio between a row's two size limits: the maximum number of state changes, divided by the
+/// maximum number of outage causes.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// One agent's view of one target, accumulated from the agent's history. `C` collects the probe
@@ -27,11 +28,13 @@ pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The periods in which the agent has results for the target even though the target was not
-    /// assigned to it. This happens if the results predate the catalogue, or if they precede their
-    /// assignment, as they can on a standby manager or after a restore.
+    /// The periods in which the agent has results for the target even though, according to the
+    /// catalogue, the target was not assigned to it. This happens if the results are older than the
+    /// catalogue. It also happens on a standby manager or after a restore, where the assignment may
+    /// be recorded after probing began.
     claimed: Vec<Span>,
-    /// Whether the last period in `claimed` is still open, so that later results extend it.
+    /// Whether the last period in `claimed` is still open, meaning that the agent is still probing
+    /// the target without being assigned to it. Later results extend an open period.
     is_claiming: bool,
 
     /// Whether the last result was stale at the last call to [`HistoricalRow::take_changed`].
@@ -138,7 +141,8 @@ fn row_updater<'w, C: ResultAccumulator>(
         let is_migrated = scope.catalogue.predates(at);
         let row = match rows.get_mut(&known.label) {
             Some(row) => row,
-            // Skip a target that was assigned to the agent only after the window.
+            // Don't create a row for a target whose first record from this agent comes after the
+            // requested time window.
             None if at >= scope.window.until && !is_migrated => return,
             None => {
                 let row = HistoricalRow::new(scope, known, matcher.assigned(known), scheduled_from);
@@ -213,14 +217,14 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         &mut self.counts[index].1
     }
 
-    /// Updates `claimed`, the periods in which the agent had results for the target although the
-    /// target was not assigned to it.
+    /// Updates `claimed` with a new record. A period is "claimed" if the agent reported results for
+    /// the target during it, although the target was not assigned to the agent.
     fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
         let open = if self.is_claiming { self.claimed.last_mut() } else { None };
         if self.assigned.contains(at) {
-            // The target is assigned to the agent now. If its last result from before the
-            // assignment is still recent, extend the claimed period up to this record, so that the
-            // timeline has no gap.
+            // The target is now assigned to the agent. If the latest period in `claimed` is still
+            // open and ended less than one probe interval ago, extend it up to this record, so that
+            // the timeline has no gap.
             if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
                 open.until = open.until.max(at);
             }
@@ -229,9 +233,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
 
         self.is_claiming = record != RowRecord::Ended;
-        // If the record is from before the catalogue tracked which agents probe each target, start
-        // the period at time zero. The records are then the only evidence of when probing was
-        // scheduled.
+        // Older releases didn't store which agents probe each target. For a record from that time,
+        // assume that the agent had always been assigned the target, and start the period at time
+        // zero. Only the records themselves then show when it was actually probing.
         let from = if is_migrated { Wall(0) } else { at };
         let until = if self.is_claiming { self.timeline.valid_until() } else { at };
         match open {
@@ -275,8 +279,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-    /// Returns when the target was unassigned from the agent, provided that this happened after the
-    /// last probe and before its result became stale.
+    /// Returns when the target was unassigned from the agent, if that happened while the agent's
+    /// last result for it was still fresh.
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;

@@ -70,8 +70,8 @@ impl DailyStats {
         self.targets.retain_mut(|saved| {
             let by_id = saved.id.and_then(|id| catalogue.by_id(id));
             let Some(target) = by_id.or_else(|| catalogue.holder(&saved.name, until)) else {
-                // Drop the entry if another target has since taken its name, so that the new target
-                // doesn't inherit the statistics.
+                // The catalogue doesn't know this entry's target. Drop the entry if another target
+                // now has the same name, so that the new target doesn't inherit the statistics.
                 return catalogue.get(&saved.name).is_none();
             };
             saved.name = target.label.clone();
@@ -276,8 +276,9 @@ fn decode_days(text: &str) -> Days {
     days
 }
 
-/// Encodes each day as `probes.lost` in hexadecimal, omitting `.lost` if it is zero. A day that
-/// does not follow the previous one is preceded by the word `+<day number>`.
+/// Encodes each day as `<probes>.<lost>`, omitting `.<lost>` if no probe was lost. A day that does
+/// not directly follow the previous one is preceded by `+<day number>`. All numbers are
+/// hexadecimal, and the items are separated by spaces.
 fn encode_days(days: &Days) -> String {
     let mut words = Vec::new();
     let mut next_day = 0;

@@ -22,8 +22,8 @@ pub struct Scope {
     pub changes_max: usize,
     /// Whether to skip the history files that begin after the end of `self.read`.
     pub(crate) skips_later_records: bool,
-    /// The targets, keyed by unique name. This includes targets that were removed from the fleet
-    /// after the `read` period began.
+    /// The targets, keyed by a name that is unique among current and former targets. A target that
+    /// has been removed from the fleet is included if it was removed after `self.read` began.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
 }
@@ -38,11 +38,13 @@ pub struct ScopeTarget {
 }
 
 impl Scope {
-    /// Creates the scope for `window` over all targets that `fleet` has or had.
+    /// Creates the parameters for a history query over `window`. The query covers the current and
+    /// former targets of `fleet`.
     ///
     /// # Errors
     ///
-    /// Fails if a target has more than `EXCLUDED_MAX` excluded periods in the window.
+    /// Fails if a target has more than `EXCLUDED_MAX` maintenance periods in the window that are
+    /// excluded from uptime.
     pub fn new(window: Span, fleet: &Fleet, changes_max: usize) -> Result<Scope> {
         let catalogue = fleet.catalogue();
         let read = Span { from: window.from.before(catalogue.lookback(window.from)), ..window };
@@ -65,8 +67,9 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // If the window starts before the catalogue does, don't skip the later records. They are
-        // then the only way to tell that a target was added after the window.
+        // Skip the later records only if the catalogue covers the whole window. Otherwise the
+        // catalogue may not know when a target was added, and those records are the only way to
+        // tell that it was added after the window.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

@@ -22,7 +22,7 @@ const FILE: &str = "sites.json";
 /// The maximum number of outages saved per site. The same limit applies to the periods in which the
 /// site's agent was running.
 const SAVED_MAX: usize = 1_000;
-/// How long saved timelines are kept.
+/// How much of each site's timeline is saved. Anything older is dropped.
 const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 
 /// The availability of one site within a period.
@@ -124,8 +124,9 @@ object_fields!(SavedSites: sites, until);
 object_fields!(SavedSite: id, running, outages);
 
 impl SavedSites {
-    /// Collects the last year of each site's timeline. Each site is identified by the ID of one of
-    /// its agent's histories, which stays the same if the agent is renamed.
+    /// Collects the last year of each site's timeline. A site is identified by the ID of one of its
+    /// agent's histories rather than by the agent's name, so that renaming the agent doesn't affect
+    /// it.
     pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
@@ -149,9 +150,9 @@ impl SavedSites {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Returns `known` with its part before `from` taken from the site's saved timeline, because
-    /// records from before that time may be missing. `ids` are the history IDs that identify the
-    /// site.
+    /// Completes a site's `known` timeline, which may have gaps before `from` because records are
+    /// missing. That earlier part is replaced with the site's saved timeline. The site is looked up
+    /// by `ids`, the IDs of its agent's histories.
     pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;

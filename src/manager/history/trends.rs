@@ -76,10 +76,10 @@ pub struct TrendData {
     pub missing: u64,
 }
 
-/// The counters behind the metrics.
+/// The probe counters that are exported as metrics.
 ///
-/// They are saved together with their read positions, so that counting resumes after a restart
-/// without missing any records.
+/// They are saved together with the position of the last record counted in each agent run, so that
+/// counting resumes after a restart without missing any records.
 #[derive(Clone, Default)]
 pub struct Counters {
     /// The sequence number of the last record counted, for each agent run.
@@ -116,7 +116,8 @@ impl<T> Cached<T> {
     }
 }
 
-/// The shared statistics and the reader that keeps them up to date.
+/// The recent statistics of each target, shared between threads, and the history reader that keeps
+/// them up to date.
 #[derive(Default)]
 pub struct Trends {
     sums: Mutex<TrendData>,
@@ -462,8 +463,8 @@ impl Counters {
         }
     }
 
-    /// Returns the counters for the target that was named `target` at time `at`, creating them if
-    /// necessary. Returns `None` if the record belongs to no target.
+    /// Returns the counters for `agent` and the target that was named `target` at time `at`,
+    /// creating them if necessary. Returns `None` if the catalogue knows of no such target.
     fn tally(
         &mut self,
         agent: &Name,

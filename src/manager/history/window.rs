@@ -102,7 +102,7 @@ pub struct HistoryWindow<C> {
     listed_row_count: Option<usize>,
     plan: FleetLayout,
     timelines: FleetTimelines,
-    /// Long-term statistics, which cover the time for which records have been deleted.
+    /// Saved daily statistics, which cover the period whose records have been deleted.
     pub saved: DailyStats,
     saved_sites: SavedSites,
     /// The connection status and past disconnections of each agent, as the manager observed them.
@@ -259,15 +259,17 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.timelines = FleetTimelines::new(&self.plan);
     }
 
-    /// Returns the periods in which `target` was assigned to `agent`. If the agent that had this
-    /// name was later renamed, its periods are omitted, because they are listed under its new name.
+    /// Returns the periods in which `target` was assigned to `agent`. Omits the periods in which
+    /// this name belonged to an agent that has since been renamed, because those are listed under
+    /// that agent's new name.
     fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
         let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
         let names = AgentNames::only(agent);
         self.scope.catalogue.assigned_since(target, &names, self.scope.read.from).without(&renamed)
     }
 
-    /// Returns the periods in which `agent` was assigned to the target or probed it.
+    /// Returns the periods in which results for the target are expected from `agent`, because the
+    /// agent was assigned to the target or was probing it.
     pub(super) fn expected_from(&self, target: &Name, agent: &Name) -> Spans {
         let mut periods = Vec::from(self.scheduled(target, Some(agent), &Selection::default()));
         if let Some(known) = self.scope.catalogue.get(target) {
@@ -301,9 +303,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         HistoricalRow::<C>::new(&self.scope, target, assigned, self.scope.read.from).timeline(now)
     }
 
-    /// Iterates over one agent's probe statistics for a target. There is one item for each
-    /// combination of an agent history and a group in `selection`. An agent has several
-    /// histories if several machines have used its name.
+    /// Iterates over one agent's probe statistics for a target. Statistics are kept separately for
+    /// each machine that has used the agent's name, and for each group that the target has belonged
+    /// to. Groups that are not in `selection` are skipped.
     pub(crate) fn counts<'w>(
         &'w self,
         target: &'w Name,
@@ -316,7 +318,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         })
     }
 
-    /// Returns the periods in which the target was among those selected by `selection`.
+    /// Returns the periods in which `selection` included the target.
     pub(crate) fn selected_spans(&self, target: &Name, selection: &Selection) -> Spans {
         self.scope.catalogue.get(target).map(|known| selection.spans_of(known)).unwrap_or_default()
     }
@@ -428,9 +430,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .total_ms()
     }
 
-    /// Returns the periods within the window in which `agent` was scheduled to probe the target. If
-    /// `agent` is `None`, all agents count. The result is limited to the periods that `selection`
-    /// selects.
+    /// Returns the periods within the window in which `agent` (or any agent, if `None`) was
+    /// scheduled to probe the target. Only the times at which `selection` included the target
+    /// count.
     pub(crate) fn scheduled(
         &self,
         target: &Name,

@@ -99,8 +99,9 @@ fn redeem_invitation(
     key: Option<&Key>,
     secret: [u8; 32],
 ) -> Result<()> {
-    // Keep the agent from probing other networks' private addresses, but only if it is new. A
-    // machine that replaces an active agent takes over all of that agent's targets.
+    // A new agent may be on a different network, so keep it from probing existing targets that have
+    // private addresses. Skip this if the machine replaces an active agent, because it then takes
+    // over all of that agent's targets.
     if core.link_named(name).is_none() {
         core.pin_private_targets(name, origin)?;
     }

@@ -44,8 +44,8 @@ impl Core {
         for (name, link) in &links {
             link.set_targets(self.configuration_of(&fleet, name));
         }
-        // Set up the exports before the alert receivers, which would otherwise not find a newly
-        // configured export and report it as removed.
+        // Set up the exports first. Alert receivers also report on the health of exports, and would
+        // treat one that isn't set up yet as removed.
         let exports = self.exports.set_rules(self, &fleet.export);
         let alerts = self.receivers.set_rules(self, &fleet);
         for outcome in [alerts, exports] {

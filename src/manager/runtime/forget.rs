@@ -15,8 +15,8 @@ use crate::model::maintenance::Pattern;
 use crate::sys::files;
 
 impl Core {
-    /// Returns whether `pattern` matches a removed target, or a group that has ever contained a
-    /// target.
+    /// Returns whether `pattern` selects any history that `remove --with-data` could hide. This is
+    /// the case if it matches a removed target, or a group that has ever contained a target.
     pub(crate) fn has_data_for(&self, pattern: &Pattern) -> bool {
         let catalogue = &self.fleet().catalogue;
         let mut removed = catalogue.targets().filter(|target| !target.is_listed());
@@ -29,6 +29,7 @@ impl Core {
     /// group.
     ///
     /// `names` lists the agents, groups and receivers that were removed along with the targets.
+    /// Their names are hidden too, unless they are still in use.
     ///
     /// # Errors
     ///

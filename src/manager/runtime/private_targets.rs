@@ -71,9 +71,12 @@ impl Core {
         Ok(())
     }
 
-    /// Returns a warning for each private address that is probed from different networks. Adds
-    /// another if the manager has restricted targets to certain agents but could not write that
-    /// change to the fleet file.
+    /// Returns a warning for each target with a private address that is probed from several
+    /// networks, since the address may be a different device in each.
+    ///
+    /// The manager avoids this problem by restricting such targets to the agents that reach them.
+    /// If it could not save those restrictions in the fleet file, this returns a warning about that
+    /// too.
     pub(crate) fn private_address_warnings(&self) -> Vec<String> {
         let fleet = self.fleet();
         let ambiguous = self.board().ambiguous_targets();

@@ -1,8 +1,8 @@
 //! The manager's persistent state for each agent, in `agents/NAME.json`.
 //!
-//! The state holds the agent's id, the records that it announced, evidence about its clock, and the
-//! states of its targets. The manager resumes from it after a restart, and commands need it to read
-//! the histories.
+//! The state holds the agent's ID, the ranges of records that the agent last reported having,
+//! measurements of its clock, and the states of its targets. The manager resumes from this state
+//! after a restart, and commands need it to read the histories.
 
 use std::path::{Path, PathBuf};
 
@@ -56,7 +56,8 @@ impl Disconnection {
     }
 }
 
-/// How an agent's clock was set while it wrote a range of records. See [`super::clock_correction`].
+/// The setting of an agent's clock during a range of records: the boot time that it implies, and
+/// its offset from the manager's clock. See [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClockSetting {
     pub epoch: Epoch,
@@ -137,8 +138,8 @@ impl AgentState {
         self.away.last().is_some_and(|away| away.until.is_none())
     }
 
-    /// Returns the agent's disconnections as of `now`, from which the outages of its site are
-    /// derived.
+    /// Returns the periods in which the agent was disconnected, and whether it is connected at
+    /// `now`. This is used to work out when the agent's site was down.
     pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
         let absences = self.away.iter().map(|away| Absence {
             span: away.span(),
@@ -149,8 +150,8 @@ impl AgentState {
         SiteContext { absences: absences.collect(), connected_at, ..SiteContext::default() }
     }
 
-    /// Marks the disconnections that overlap `span` as unexplained. They then count as outages of
-    /// the agent's site, even though their cause is unknown.
+    /// Marks the disconnections that overlap `span` as having no known cause. For lack of another
+    /// explanation, they then count as outages of the agent's site.
     pub(crate) fn mark_unexplained(&mut self, span: Span) {
         for away in &mut self.away {
             away.unexplained |= away.span().overlap(span).is_some();

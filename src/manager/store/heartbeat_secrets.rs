@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The time of the fleet file edit that the target names in `secrets` correspond to. A target
-    /// that was renamed after that edit is still listed under its old name.
+    /// The keys of `secrets` are the targets' names as of the fleet file edit made at this time. A
+    /// target that was renamed later is still listed under its old name.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }

@@ -77,8 +77,8 @@ pub fn is_invited(data: &Path, agent: &FleetAgent) -> bool {
     files::exists(&file(data, &agent.name, FIRST_INVITATION)) && key_file_of(data, agent).is_some()
 }
 
-/// Loads the active fleet of the manager that uses the directory `data`, with invited agents marked
-/// as such.
+/// Loads the fleet of the manager that uses the directory `data`. Agents that have been invited but
+/// have not joined yet are moved from the fleet's `agents` to its `invited` list.
 pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
     let now = clock::wall();
     let mut fleet = fleet_file::read_with_catalogue(data, path, now)?;

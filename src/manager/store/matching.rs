@@ -59,7 +59,7 @@ impl HistoryMatcher {
     }
 }
 
-/// Returns all names that the agent of the history in `dir` has had.
+/// Returns the current and former names of the agent whose history is stored in `dir`.
 pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> AgentNames {
     AgentNames::new(catalogue, read_former_names(dir), agent)
 }

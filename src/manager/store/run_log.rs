@@ -120,8 +120,8 @@ impl Runs {
     /// Replaces the file with `text` and a padded trailer. If the disk is full, overwrites the file
     /// in place instead.
     ///
-    /// Deletions from the history must be recorded even on a full disk, where this file cannot
-    /// grow. Recording one makes the text longer, so the padding reserves space for that.
+    /// Recording a deletion from the history makes the text longer, and must work even on a full
+    /// disk, where the file cannot grow. The padding reserves space for the extra text.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
         match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
@@ -208,8 +208,8 @@ impl Runs {
         self.is_dirty = true;
     }
 
-    /// Updates this list from the history, which is more recent if the manager was killed before it
-    /// saved the list.
+    /// Updates this list of runs from the stored records. The list can lag behind them if the
+    /// manager was killed before saving it.
     ///
     /// `is_intact` is false if the list's file was damaged or missing. In that case, any records
     /// before a run's first remaining segment are assumed to have been deleted by the retention

@@ -27,14 +27,16 @@ pub type RunId = (Id, Epoch);
 /// The last delivered sequence number for each run of each agent.
 pub type Positions = BTreeMap<RunId, u64>;
 
-/// The part of an export's state file that holds its positions.
+/// The part of an export's state file that records the last sequence number exported from each
+/// agent run.
 struct Exported {
     places: Option<Positions>,
 }
 
 object_fields!(Exported: places);
 
-/// Returns the saved positions of all exports in the data directory.
+/// Returns how far each export has got in delivering records, according to the exports' state files
+/// in the data directory.
 pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     let dir = data.join("exports");
     let names = files::list_dir(&dir)?;
@@ -95,8 +97,8 @@ pub struct Tail {
 #[derive(Debug)]
 struct OpenSegment {
     path: PathBuf,
-    /// The segment's reader. It is `None` once the file has been closed, which is done after the
-    /// agent's run has ended to save file descriptors.
+    /// The segment's reader, or `None` once the file has been closed. To save file descriptors, the
+    /// file is closed after the agent's run has ended.
     scanner: Option<Scanner>,
     /// The size of the segment when it was last read to its end.
     seen_bytes: u64,

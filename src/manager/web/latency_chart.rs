@@ -143,8 +143,11 @@ pub fn render(
     )
 }
 
-/// Returns the median latency of each time bucket in microseconds, or 0 if no probe succeeded. If
-/// the history has several series for this target and agent, the highest latency is used.
+/// Returns the median latency of each time bucket in microseconds, or 0 if no probe succeeded.
+///
+/// The history has a separate series for each group that the target has been in, and for each
+/// machine that has used the agent's name. If there are several, each bucket gets the highest of
+/// their medians.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
     let sums = view.trends.lock_data();
     let mut rows = sums

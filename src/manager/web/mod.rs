@@ -244,7 +244,8 @@ impl Web {
     }
 
     /// Returns the named target's per-agent statuses and its configuration. Clients with full
-    /// access may also use its public name.
+    /// access may identify the target either by its name in the fleet file or by its public
+    /// pseudonym.
     fn find_target<'v>(
         &self,
         view: &'v View,

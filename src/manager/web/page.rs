@@ -56,8 +56,9 @@ pub struct Page {
 type Cells = BTreeMap<(String, u64), String>;
 
 impl Page {
-    /// Adds the banner with the overall status. `beside` is the tag and content of the element next
-    /// to the heading. The heading, without markup, also becomes the page title.
+    /// Adds the banner with the overall status. `beside` describes the HTML element next to the
+    /// heading, as a pair of its tag and its content. The heading, without markup, also becomes the
+    /// page title.
     pub fn add_verdict(
         &mut self,
         class: StateClass,

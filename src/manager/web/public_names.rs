@@ -51,8 +51,8 @@ pub struct DisplayNames {
 }
 
 impl DisplayNames {
-    /// Builds the display names for a fleet. Pseudonyms for the public page are derived from the
-    /// manager's identity, so `manager` may be `None` if there is no public page.
+    /// Builds the display names for a fleet. `manager` is used to derive pseudonyms for the public
+    /// page, and may be `None` if there is no such page.
     pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> DisplayNames {
         DisplayNames::build(fleet, |target| {
             let manager = manager?;

@@ -19,7 +19,9 @@ use crate::net::http::request::{Request, percent_encode};
 
 const CSV: &str = "text/csv; charset=utf-8";
 
-/// Handles `/report`. Its times are in the report's zone, and its default period is the last month.
+/// Handles `/report`. By default, the report covers the previous calendar month. Times are in the
+/// group's time zone if the report covers a single group that has one, and otherwise in the
+/// fleet's.
 pub fn page(web: &Web, view: &View, request: &Request) -> Result {
     let (patterns, part) = match &view.grant {
         Grant::Public => return access::login(&view.grant),

@@ -1,6 +1,7 @@
-//! The parts of the status page that describe sites: their availability, packet loss and outages.
+//! The parts of the status page that show the availability, packet loss and outages of sites. A
+//! site is the location of one agent.
 //!
-//! They name agents, so public views and the views of groups never contain them.
+//! These parts contain agent names, so they are omitted from public pages and from group pages.
 
 use super::View;
 use super::components::{format_elapsed, format_uptime, list_item, time_element};
@@ -75,8 +76,8 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
 }
 
-/// Returns whether `change` marks the end of an agent's problem that is already listed in `sites`
-/// as an outage.
+/// Returns whether `change` is an agent's recovery from a problem that `sites` already lists as an
+/// outage.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = Span { from: change.was.since, until: change.is.since };

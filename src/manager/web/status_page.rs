@@ -29,8 +29,8 @@ use crate::model::{Name, Wall};
 
 /// Maximum number of targets per page, unless more than this many need attention.
 const ROWS_MAX: usize = 200;
-/// Upper limit on the number of targets per page. Pages grow up to this size so that all targets
-/// that need attention fit on the first page.
+/// Maximum number of targets per page when more than `ROWS_MAX` need attention. Pages are then
+/// enlarged, up to this size, so that those targets fit on the first page.
 const ENLARGED_ROWS_MAX: usize = 1_000;
 /// Groups are never collapsed in a fleet with at most this many targets.
 const EXPANDED_MAX: usize = 12;
@@ -130,8 +130,8 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
     targets
 }
 
-/// Returns the label for `class`, given the targets in it. The unreachable class also holds targets
-/// that have no results, so it gets a more specific label if it holds only those.
+/// Returns the label for `class`, given the targets in it. The `Unreachable` class also includes
+/// targets that have no results. If it contains only such targets, it gets a more specific label.
 fn class_label<'t>(
     class: StateClass,
     targets: impl Iterator<Item = &'t ListedTarget>,
@@ -297,9 +297,12 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     out
 }
 
-/// Lists the targets that have problems in one paragraph, so that their names are visible without
-/// scrolling. The paragraph is omitted if the table of problems is short. If the table shows them
-/// all but is too long for a phone's screen, the paragraph appears only on phones.
+/// Returns a paragraph that names the targets with problems, so that the names are visible without
+/// scrolling.
+///
+/// The paragraph supplements the table of problems, and is omitted if that table fits on a phone's
+/// screen. If the table is longer but still includes every target with a problem, the paragraph is
+/// shown only on phones.
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
     if problems.len() <= PHONE_PROBLEMS_MAX {
         return String::new();
@@ -419,8 +422,11 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
     format!("Only {criteria}: {found} of {total} targets · <a href=\"./\">Show all</a>")
 }
 
-/// Adds the targets by group. In a large fleet, a group is collapsed if its targets are all healthy
-/// or all failing. In the other groups, only the healthy targets are collapsed.
+/// Adds the targets to the page, group by group.
+///
+/// In a large fleet, a group is collapsed if all of its targets are healthy, or if it is large and
+/// they are all down or all unreachable. A group with both healthy and unhealthy targets stays
+/// open, and only its healthy targets are collapsed.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
     let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
     let has_groups = rows.iter().any(|row| row.config.group.is_some());
@@ -533,7 +539,8 @@ fn open_group(
     );
 }
 
-/// Describes a group whose targets are all in the failing `class`: `All 5 down · 3 min`.
+/// Describes a group whose targets all have the same kind of failure, `class`. For example:
+/// `All 5 down · 3 min`.
 fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> String {
     let label = class_label(class, members.iter().copied());
     let mut text = format!("All {} {label}", members.len());
@@ -543,8 +550,8 @@ fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateCla
     element("b", &text)
 }
 
-/// Describes a group by the number of its healthy targets. Targets that are down are listed by
-/// name, because the group may be collapsed.
+/// Formats a group's status, such as `3 of 5 up`. Targets that are down are also listed by name,
+/// because the group may be collapsed.
 fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> String {
     let total = members.len();
     let up = members.iter().filter(|target| target.class() == StateClass::Up).count();

@@ -79,7 +79,8 @@ pub enum PayloadFormat {
     Json,
     /// For Slack and compatible services (Mattermost, Rocket.Chat).
     Slack,
-    /// For ntfy: the topic is the last part of the URL's path.
+    /// For the ntfy push notification service. The last segment of the URL's path names the ntfy
+    /// topic.
     Ntfy,
     Discord,
     /// For the Workflows app of Microsoft Teams.
@@ -269,15 +270,15 @@ pub enum Subject {
     Target(Name),
     Certificate(Name),
     Agent(Name),
-    /// The event reports whether a target that is up overall can be reached from all locations.
+    /// A target that is up overall. Its events report whether it can be reached from all locations.
     Locations(Name),
     Manager(Name),
     /// An alert receiver. Its events report whether it is accepting messages.
     Receiver(Name),
-    /// The event reports whether an export is disabled because an environment variable is missing.
+    /// An export of results. Its events report whether it is disabled because an environment
+    /// variable is missing.
     Export(Name),
-    /// The event reports whether this agent can check the targets that depend on it, meaning those
-    /// for which no other agent has results.
+    /// Whether this agent can check the targets for which no other agent has results.
     Coverage(Name),
 }
 
@@ -324,8 +325,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// The number of milliseconds to subtract from the previous condition's duration, because they
-    /// were not measured or are excluded from reports.
+    /// The number of milliseconds to subtract from the previous condition's duration. This is the
+    /// time that was not measured, or that fell in a maintenance window that reports exclude.
     pub uncounted_ms: u64,
 }
 

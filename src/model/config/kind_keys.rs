@@ -19,7 +19,8 @@ pub(super) fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind
     *kind = address.kind;
 }
 
-/// Parses or serializes the `answer` key of a DNS check. The `address` key must be handled first.
+/// Parses or serializes the `answer` key of a DNS check. Call this after handling the `address`
+/// key, which determines `kind`.
 pub(super) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     let mut check = match kind {
         CheckKind::Dns(check) => Some(check),

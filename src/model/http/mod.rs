@@ -86,15 +86,16 @@ pub struct HttpOptions {
     pub(crate) method: Option<String>,
     pub(crate) headers: Vec<HeaderTemplate>,
     pub(crate) request_body: Option<Secret>,
-    /// The password for Basic authentication, which goes with the preset's `user`.
+    /// The password for Basic authentication. The user name comes from the `user` field of the HTTP
+    /// preset.
     pub(crate) password: Option<Template>,
     pub(crate) body_absent: Option<String>,
     pub(crate) json: Vec<JsonField>,
     pub(crate) redirects: Redirects,
 }
 
-/// Returns whether a header contains a credential, in which case only explicitly listed agents may
-/// receive it.
+/// Returns whether a header contains a credential. A target with such a header is assigned only to
+/// its explicitly listed agents, or to the built-in agent if it lists none.
 pub(crate) fn is_credential(header: &HeaderTemplate) -> bool {
     header.value.has_variables()
         || CREDENTIAL_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name))

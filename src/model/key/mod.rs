@@ -130,7 +130,7 @@ impl Identity {
         x25519_shared(&self.secret, theirs)
     }
 
-    /// Derives a value from `text`. Only the owner of this identity can compute the value.
+    /// Derives a secret from this identity's private key and `text`. Nobody else can compute it.
     pub fn derive(&self, text: &str) -> [u8; 32] {
         derive_secret(&self.secret, text)
     }

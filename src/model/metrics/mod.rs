@@ -19,8 +19,8 @@ pub type Labels<'a> = Vec<(&'static str, &'a str)>;
 /// The values of one metric, each with an optional extra label that distinguishes it.
 pub type Samples<'a> = Vec<(Option<(&'static str, &'a str)>, f64)>;
 
-/// One item's samples of a metric, preceded by the header of the metric's family (see
-/// [`Exposition::family`]).
+/// A metric family's header (see [`Exposition::family`]), paired with that family's samples for one
+/// item, such as a target.
 pub type Metric<'a> = (&'static str, Samples<'a>);
 
 /// A writer for the Prometheus text format.
@@ -78,7 +78,8 @@ impl Exposition {
         self.line(self.suffix, labels, value);
     }
 
-    /// Writes the sum and count of the current summary.
+    /// Writes the `_sum` and `_count` samples of the current metric, which is a summary or a
+    /// histogram.
     pub fn sum(&mut self, labels: &[(&str, &str)], count: u64, sum: f64) {
         self.line("_sum", labels, sum);
         self.line("_count", labels, count as f64);

@@ -35,7 +35,8 @@ fn first_word(text: &[u8]) -> u64 {
     }
 }
 
-/// Returns the value and the number of the decimal digits with which `word` starts.
+/// Parses the decimal digits at the start of `word`, which holds eight bytes of text in
+/// little-endian order. Returns their value and the number of digits.
 #[inline]
 fn leading_digits(word: u64) -> (u64, usize) {
     let values = word ^ (ONES * u64::from(b'0'));
@@ -44,7 +45,8 @@ fn leading_digits(word: u64) -> (u64, usize) {
     let non_digits = (values | values.wrapping_add(ONES * 118)) & (ONES * 0x80);
     let count = non_digits.trailing_zeros() / 8;
 
-    // Pad the digits with leading zeros, and then combine neighbours into 2, 4 and 8 digits.
+    // Pad the number to eight digits with leading zeros. Then merge adjacent digits into 2-digit
+    // values, those into 4-digit values, and those into the result.
     let singles = values.checked_shl(64 - 8 * count).unwrap_or(0);
     let pairs = (singles.wrapping_mul(10) + (singles >> 8)) & 0x00ff_00ff_00ff_00ff;
     let quads = (pairs.wrapping_mul(100) + (pairs >> 16)) & 0x0000_ffff_0000_ffff;

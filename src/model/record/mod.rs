@@ -85,8 +85,9 @@ pub enum Body {
     Gap { first: u64, why: GapReason },
     /// Replaces the ordinary successful results `first..=seq` with statistics, to save space.
     ///
-    /// Records that are kept can split a period into several ranges, each with its own summary. The
-    /// statistics for the whole period then go in the earliest summaries, and `of` is empty in the
+    /// Other records, such as failures, are not summarised. They split the period being compacted
+    /// into several ranges, each with its own summary. The statistics for the whole period go in
+    /// the first summary (or the first few, if they don't fit in one), and `of` is empty in the
     /// rest.
     Summary { first: u64, of: Vec<TargetSummary> },
 }
@@ -140,7 +141,8 @@ impl Record {
         Record::parse_unverified(line, &mut Name::from_bytes)
     }
 
-    /// Parses a line without verifying its checksum. `names` converts the target's name.
+    /// Parses a line without verifying its checksum. `names` parses the bytes of a target's name
+    /// into a `Name`, which lets the caller intern it.
     pub(crate) fn parse_unverified(
         line: &[u8],
         names: &mut NameParser<'_>,

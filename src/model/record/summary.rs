@@ -20,8 +20,8 @@ pub struct TargetSummary {
     pub p95_us: u64,
 }
 
-/// One in this many results is given the 95th-percentile latency when results are reconstructed
-/// from a summary.
+/// When results are reconstructed from a summary, one in every `P95_EVERY` gets the summary's
+/// 95th-percentile latency.
 const P95_EVERY: u64 = 20;
 
 impl TargetSummary {
@@ -45,8 +45,9 @@ impl TargetSummary {
 
     /// Reconstructs a series of results with approximately these statistics.
     ///
-    /// The results are evenly spaced. The first has the minimum latency, the last has the maximum,
-    /// and one in twenty has the 95th percentile. The rest are chosen to preserve the mean.
+    /// The results are evenly spaced in time. The first has the minimum latency, the last has the
+    /// maximum, and one in twenty has the 95th-percentile latency. The rest share a latency that is
+    /// chosen to preserve the mean.
     pub fn results(&self) -> ReconstructedResults {
         let TargetSummary { count, from, to, min_us, mean_us, max_us, p95_us, .. } = *self;
         let p95_count = count.saturating_sub(2) / P95_EVERY;

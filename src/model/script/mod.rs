@@ -74,7 +74,8 @@ pub struct Expect {
     pub anywhere: Vec<Vec<u8>>,
     /// Patterns that must match at the start of the response.
     pub start: Vec<Vec<u8>>,
-    /// Patterns that fail the probe immediately if the response or any line starts with them.
+    /// Patterns that fail the probe immediately if one of them matches at the start of the
+    /// response, or at the start of any line in it.
     pub reject: Vec<Vec<u8>>,
 }
 

@@ -131,9 +131,9 @@ fn ftp() -> Dialogue {
 
 /// Reads a whole FTP reply (RFC 959, 4.2), which may follow a preliminary reply such as 120.
 ///
-/// Only the first and the last line of a reply start with the reply code. The lines between them
-/// are free text, so a line that starts with 4 or 5 counts as a refusal only if the expected code
-/// has not arrived yet.
+/// A line that starts with 4 or 5 counts as a refusal only until the expected code arrives. After
+/// that it may be free text, because only the first and last lines of a multi-line reply have to
+/// start with the reply code.
 fn ftp_reply(code: &str) -> Vec<Step> {
     let last_line = Expect {
         start: patterns(&[" ", "\r"]),

@@ -53,7 +53,8 @@ impl Series {
         (at.0 / self.size().0) as u32
     }
 
-    /// Returns the bar numbers of the series, from the oldest to the one that contains `now`.
+    /// Returns the index of each bar in the series, from the oldest to the one that contains `now`.
+    /// Bars are counted from the Unix epoch.
     fn numbers(self, now: Wall) -> impl Iterator<Item = u32> {
         let last = self.number(now);
         (0..self.size().1 as u32).rev().map(move |back| last.wrapping_sub(back))
@@ -221,8 +222,8 @@ impl Latencies {
             self.seen = 0;
         }
         self.seen += 1;
-        // Skip a late result whose bar is already complete, and any result that sampling leaves
-        // out.
+        // Skip a result that arrives after its bar in the chart is complete. Of the others, keep
+        // only one in every `2^halved`.
         if number < self.medians.number || self.seen % (1 << self.halved) != 0 {
             return;
         }

@@ -53,7 +53,8 @@ impl<'a> Route<'a> {
             None => post.send(self.resolver),
         };
         outcome.map_err(|failed| match failed.retry {
-            // Don't suggest a proxy if the server itself has answered.
+            // These errors come from the server itself, so the direct connection works. Don't add
+            // the hint about configuring a proxy.
             Retry::Shorter | Retry::SkipMessage | Retry::Hourly if !self.is_proxied() => failed,
             _ => failed.reworded(|message| self.explain(message)),
         })

@@ -295,7 +295,8 @@ fn is_postgres_ready(reply: &[u8]) -> bool {
 #[derive(Debug, Default)]
 struct MySql {
     greeting: Vec<u8>,
-    /// The header and first byte of the server's latest packet. They may be incomplete.
+    /// The first five bytes of the server's latest packet: its 4-byte header, and the payload's
+    /// first byte, which gives the packet's type. Holds fewer until all five have arrived.
     packet_start: Vec<u8>,
     packets_sent: u32,
 }
@@ -343,8 +344,9 @@ impl MySql {
         let number = number.wrapping_add(1);
         match kind {
             _ if self.packets_sent >= ANSWERS_MAX => MySqlAnswer::Close,
-            // Log in with an empty user name, because fail2ban counts a refused login only if it
-            // has a user name.
+            // Answer the server's greeting (protocol version 10) by logging in with an empty user
+            // name. That avoids a ban, because fail2ban counts a refused login only if it has a
+            // user name.
             10 => MySqlAnswer::Continue(mysql_packet(number, &mysql_login("", false))),
             // The server asks for another authentication method or for more data. Reply with an
             // empty packet.

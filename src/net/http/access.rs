@@ -65,8 +65,8 @@ impl Access {
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_cross_site_embed() {
-            // Ignore any credentials, because a browser sends saved credentials even when another
-            // site triggers the request.
+            // Ignore any credentials on a cross-site request. They don't show that the user
+            // intended it, because a browser sends saved credentials automatically.
             if self.is_public {
                 return Ok(Grant::Public);
             }

@@ -1,7 +1,8 @@
-//! Sends ICMP echo requests by running the system's `ping`.
+//! Sends ICMP echo requests by running the system's `ping`, because the standard library has no
+//! ICMP sockets.
 //!
-//! The standard library has no ICMP sockets. Each run of the program sends one echo request to an IP
-//! address, so no text from a configuration reaches its command line.
+//! Each invocation sends one echo request. The destination is passed as an IP address, never as a
+//! host name, so no text from a configuration reaches the command line.
 
 mod output;
 mod variants;
@@ -133,7 +134,8 @@ impl Drop for Ping {
     }
 }
 
-/// Starts the program from `PATH`, or else from its standard directory.
+/// Starts the ping program from `PATH`. If it is not found there, tries the directory in which it
+/// is usually installed.
 fn spawn(variant: &Variant, arguments: &[String]) -> io::Result<Child> {
     match spawn_at(variant.program, arguments) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -164,8 +164,8 @@ impl Resolver {
         was_pending
     }
 
-    /// Resets the timer that marks the cache entry for `address` as stale when its lookups keep
-    /// failing. Only failures from now on count.
+    /// Disregards the failed lookups of `address` so far. Cached addresses become stale when
+    /// lookups keep failing, but only failures from now on count towards that.
     pub(crate) fn disregard_failures(&self, address: &HostPort) {
         if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).disregard_failures(clock::mono());
@@ -232,8 +232,9 @@ fn dns_name(address: &HostPort) -> Option<&str> {
     }
 }
 
-/// Converts the zone of a link-local address to the index of this host's interface, which involves
-/// no name server. The index is not cached, because it changes when an interface is recreated.
+/// Resolves a link-local address with a zone, such as `fe80::1%eth0`, by looking up the index of
+/// that network interface. No name server is involved. The index is not cached, because it changes
+/// when an interface is recreated.
 fn resolve_zone(address: &HostPort) -> Result<Vec<SocketAddr>, Failure> {
     match (address.host.to_string(), address.port).to_socket_addrs() {
         Ok(addrs) => Ok(addrs.take(1).collect()),

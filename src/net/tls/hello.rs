@@ -36,9 +36,9 @@ pub enum Offer {
     #[default]
     Usable,
     /// Offers nearly all ciphers and groups, including those that this client can't use. A server
-    /// that rejected the usable ones can then choose another, which shows that the server is
-    /// working. With versions older than TLS 1.3, the server also sends its certificate in
-    /// plaintext.
+    /// that rejected the `Usable` offer can then pick one of the others. The handshake can't
+    /// complete, but the reply shows that the server is working. Before TLS 1.3, the reply also
+    /// includes the server's certificate in plaintext.
     Full,
 }
 
@@ -99,8 +99,8 @@ const GROUPS: [u16; 3] = [X25519 as u16, SECP256R1 as u16, SECP384R1 as u16];
 const UNUSABLE_GROUPS: [u16; 17] =
     [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
 
-/// Signature schemes that use Ed448 or SHA-1. This client can't verify them, which matters only if
-/// [`Client::wants_proof`] is set.
+/// Signature schemes that use Ed448 or SHA-1, which this client can't verify. That matters only if
+/// it must verify the handshake signature ([`Client::wants_proof`]).
 const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
 /// Rarely used signature schemes: DSA, ECDSA on the Brainpool curves, and ML-DSA.
 const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];

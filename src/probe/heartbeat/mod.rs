@@ -119,8 +119,8 @@ impl Inbox {
         }
     }
 
-    /// Passes a job's check-in to the heartbeat with this secret. Returns `None` if there is no
-    /// such heartbeat.
+    /// Passes a job's check-in to the heartbeat target whose secret has this `hash`. Returns `None`
+    /// if there is no such target.
     pub fn receive(&self, hash: SecretHash, check_in: CheckIn) -> Option<Receipt> {
         let mut table = lock(&self.table);
         let now = table.now();

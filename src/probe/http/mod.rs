@@ -1,10 +1,12 @@
 //! Probes an HTTP target: sends its request, follows redirects, and checks the final response.
 //!
-//! Every connection, including those after a redirect, is opened by the TCP probe. Retries, multiple
-//! addresses, `--allow`, `--deny` and the certificate rules therefore apply to all of them. The result
-//! has the phases and the certificate of the first connection, and the time of the whole chain.
+//! Every connection, including those after a redirect, is opened by the TCP probe. Retries,
+//! multiple addresses, `--allow`, `--deny` and the certificate rules therefore apply to all of
+//! them. The result's phase timings and certificate come from the first connection, but its total
+//! time covers the whole redirect chain.
 //!
-//! This file does the I/O. `navigation` decides where to go, and `content` examines the body.
+//! This file does the I/O. `navigation` decides which URL to request next, and `content` examines
+//! the body.
 
 mod content;
 mod cookies;
@@ -49,7 +51,8 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeO
 /// The result of [`probe_once`].
 pub(crate) struct HttpResult {
     pub(crate) sample: Sample,
-    /// If the probe succeeded without following a redirect that it received, a note that says so.
+    /// A note that explains why a redirect was not followed, if the probe succeeded without
+    /// following it.
     note: Option<String>,
     /// The last connection, which the caller must close.
     pub(crate) connection: Option<OpenConnection>,
@@ -245,10 +248,10 @@ impl Chain<'_> {
     /// Ends the probe because the current connection has failed.
     fn fail(&self, failure: Failure) -> Next {
         let failure = with_address(&self.navigation.endpoint(), failure);
-        // If the server that we were redirected to needs an unsupported TLS feature, treat that as
-        // a failure to connect. This can happen on an established connection, because a TLS 1.3
-        // server only reports a missing client certificate after the client has finished its
-        // handshake.
+        // If the server that we were redirected to needs an unsupported TLS feature, treat the
+        // redirect as one that can't be followed. This can happen even on an established
+        // connection, because a TLS 1.3 server only reports a missing client certificate after the
+        // client has finished its handshake.
         if failure.why == FailureKind::Unsupported && self.navigation.is_redirected() {
             return Next::Finish(self.navigation.stop_at(Obstacle::UnsupportedTls, failure));
         }

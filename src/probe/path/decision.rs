@@ -23,8 +23,8 @@ pub(super) enum Reference {
 /// response is still pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number of addresses or networks that have stopped responding. Only those that stopped
-    /// after the latest response from any address or network count.
+    /// The number of addresses or networks that have stopped responding since the last time that
+    /// any of them responded.
     pub silent: usize,
     /// The number of addresses or networks from which a response may still arrive.
     pub awaited: usize,
@@ -44,9 +44,9 @@ pub(super) struct Evidence {
     /// The state of the ISP's router: the first one beyond the gateway that has a public or
     /// carrier-NAT address.
     pub outer: Reference,
-    /// Counts of the unresponsive addresses, both private and public. `silent` is zero unless at
-    /// least one of them is private, because failures of public addresses alone don't show that the
-    /// LAN is down.
+    /// Counts of the unresponsive addresses, both private and public. `addresses.silent` is zero
+    /// unless a target with a private address is among them, because failures of public addresses
+    /// alone don't show that the LAN is down.
     pub addresses: Tally,
     pub public_addresses: Tally,
     /// Counts of the unresponsive public networks, where a network is a /16 for IPv4 and a /32 for
@@ -113,9 +113,9 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
                 Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
             };
         }
-        // The router that we take for the ISP's may be on the customer's premises, so its reply
-        // doesn't prove that the internet connection works. Decide by the number of unresponsive
-        // networks instead.
+        // A reply from the presumed ISP router doesn't prove that the internet connection works,
+        // because that router may be on the customer's premises. Decide by the number of
+        // unresponsive networks instead.
         Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
         Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
     };

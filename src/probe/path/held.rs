@@ -1,9 +1,9 @@
 //! Holds back the results of unanswered probes until their cause is known.
 //!
-//! A probe may go unanswered during a brief outage of the LAN or the internet connection that ends
-//! before the cause is determined. In that case, the target is probed again. If it responds, the
-//! failure is blamed on the outage, which is reported as a short fault. Otherwise the failure is
-//! blamed on the target.
+//! An outage of the LAN or the internet connection can be so brief that it ends before the cause of
+//! an unanswered probe is determined. In that case, the target is probed again. If it responds, the
+//! failure is blamed on the agent's network, and the brief outage is reported. Otherwise the
+//! failure is blamed on the target.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -36,8 +36,8 @@ pub(super) struct Held<T> {
     /// The brief network outage during which the probe started, if any. If there were two, this is
     /// the one that ended last.
     interruption: Option<Interruption>,
-    /// How many newer results were queued behind this one when an extra probe of the target was
-    /// last requested. Another probe is only requested once that number changes.
+    /// The number of newer results that were queued behind this one when a recheck (an extra probe
+    /// of the target) was last requested. This limits rechecks to one per new result.
     rechecked_at: Option<usize>,
 }
 
@@ -63,7 +63,8 @@ impl<T> PathMonitor<T> {
     }
 
     /// Returns the start time of the oldest held-back probe that started after `after` and got no
-    /// response. Only probes of addresses in `scope` or a more distant scope are considered.
+    /// response. Only probes of addresses at least as distant as `scope` are considered. For
+    /// example, `Private` also covers public addresses, but not this host's own.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -122,8 +123,9 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Releases held probe results for recording once it is decided whether the agent's own network
-    /// is to blame. Requests extra probes to decide this for results that were only just held back.
+    /// Releases each held probe result for recording, once it is known whether the agent's own
+    /// network caused the failure. For newly held failures, requests probes of other hosts to find
+    /// that out.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
@@ -189,7 +191,7 @@ impl<T> PathMonitor<T> {
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
             None => {
                 // No probe since the network outage has shown whether the target is up, so request
-                // another one, at most once per new result.
+                // another probe. Don't repeat the request until a new result has arrived.
                 if held.rechecked_at != Some(later.len()) {
                     held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));

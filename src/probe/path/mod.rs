@@ -27,17 +27,19 @@ pub(crate) use peers::{Contact, Response};
 pub(crate) use reference::{HopPing, HopReply, Route};
 use reference::{Purpose, ReferencePoints};
 
-/// How long to wait for responses from the other hosts that are probed to test the network.
+/// How long to wait for the other hosts that are probed when the network appears to have failed.
+/// After this time, those that have not responded are assumed to be unresponsive.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations of the network's state, each of which takes time proportional
 /// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// How often the network's state is evaluated while any probe results are waiting for the cause of
-/// their failure to be determined. This is also the minimum time between the requests that are sent
-/// to managers to test the network.
+/// How often the network's state is evaluated while probe results are held back because the cause
+/// of their failure is unknown. This is also the minimum interval at which the agent tests its
+/// network by contacting its managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// After a manager rejects an internet outage that the agent inferred from unresponsive hosts, the
-/// agent waits this long before it infers another.
+/// How long the agent refrains from inferring an internet outage from unresponsive hosts after a
+/// manager has overruled such a guess. A manager does that when other agents can't reach those
+/// hosts either.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
 /// report looks back only one hour before its period to find faults that had already begun.
@@ -221,7 +223,8 @@ impl<T> PathMonitor<T> {
         self.summary
     }
 
-    /// Returns the hop counts of the gateway and the ISP's router, to be saved across restarts.
+    /// Returns the hop count of the ISP's router and whether the gateway replies to pings, so that
+    /// they can be saved across restarts.
     pub fn route(&self) -> Option<Route> {
         self.references.route
     }
@@ -230,9 +233,11 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the state at `index` for a new target, and returns the results that were held back
-    /// for the old one. Set `is_evidence` if a response from the new target would show that the
-    /// network works.
+    /// Resets the slot at `index` for a new target. Returns the old target's unanswered probes,
+    /// which were held back until their cause was known.
+    ///
+    /// `is_evidence` says whether probes of the new target can show that the agent's network is up
+    /// or down. It is false for a loopback address, for example.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -247,7 +252,8 @@ impl<T> PathMonitor<T> {
         self.references.set_shortest_interval(interval);
     }
 
-    /// Accepts the result of a probe, which is later returned in an [`Action::Record`].
+    /// Takes the result of a probe, and hands it back in an [`Action::Record`]. A failure may be
+    /// held back until it is known whether the agent's own network caused it.
     pub fn record_result(&mut self, observation: Observation, result: T, now: Mono) {
         let Observation { target, response, started, .. } = observation;
         let address = self.update_peer(observation);
@@ -278,8 +284,9 @@ impl<T> PathMonitor<T> {
             return None;
         };
 
-        // Reuse the cached scope only if the probe was answered. A failure may mean that an address
-        // that belonged to this host no longer does, so classify it again.
+        // Reuse the cached address scope (this host, private or public) only if the probe was
+        // answered. A failure may mean that the address has been removed from this host, which
+        // would change its scope.
         let address = match peer.address {
             Some(address) if is_unchanged && response == Response::Answered => address,
             _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
@@ -356,8 +363,8 @@ impl<T> PathMonitor<T> {
         match ping.purpose {
             Purpose::Outer if has_replied => {
                 // A reply from the ISP's router ends an outage only if the outage was detected by
-                // pinging. If it was inferred from unresponsive hosts, the fault lies beyond that
-                // router, so the reply proves nothing.
+                // pinging that router. If the outage was instead inferred from unresponsive hosts,
+                // the fault lies beyond the router, so the reply proves nothing.
                 let fault = self.line.fault.or(self.line.suspected);
                 if fault.is_some_and(|fault| is_measured(fault.evidence)) {
                     self.end_fault(AddressScope::Public, ping.sent, now);
@@ -444,8 +451,8 @@ impl<T> PathMonitor<T> {
             self.references.outer.count_from(now);
             self.line.suspected = None;
         }
-        // Request a test of the connections to managers. This cuts short the delay between
-        // reconnection attempts, so the agent reconnects now that the network is back.
+        // Ask the agent to try its managers again. This cuts short its reconnection backoff, so
+        // that it reconnects promptly now that the network is back.
         self.wants_query = true;
         self.report_findings(self.summary.findings.is_guessing);
     }
@@ -572,8 +579,9 @@ impl<T> PathMonitor<T> {
         if now.since(since) >= PATIENCE { without_awaited_hosts(evidence) } else { evidence }
     }
 
-    /// Declares a fault on the path to `scope`, or marks one as suspected, if the evidence supports
-    /// it.
+    /// Decides from the evidence whether the part of the network that leads to `scope` (the LAN or
+    /// the internet connection) has a fault. If none is confirmed, records whether one is
+    /// suspected.
     fn judge_part(&mut self, scope: AddressScope, censuses: &Censuses, now: Mono) {
         let census = if scope == AddressScope::Public { &censuses.public } else { &censuses.all };
         self.part_mut(scope).suspected = None;
@@ -617,8 +625,8 @@ impl<T> PathMonitor<T> {
         Some(Fault { since: since.max(self.recovered(scope)), evidence })
     }
 
-    /// Requests probes of witnesses: targets whose responses would show that the path to `scope`
-    /// works.
+    /// Tests whether this agent can still reach `scope` by requesting probes of a few targets,
+    /// called witnesses. A response from a witness shows that the path works.
     fn ask_witnesses(&mut self, scope: AddressScope, now: Mono) {
         if !std::mem::take(&mut self.part_mut(scope).wants_witnesses) || self.is_cut_off(scope) {
             return;
@@ -627,8 +635,9 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Don't send extra pings to a router that has already missed a reply. They could exceed its
-        // rate limit and make it miss three replies, which would look like an outage.
+        // Ping the routers early only if the one that leads to `scope` has not missed a reply.
+        // Otherwise the extra pings could exceed its rate limit and cause three missed replies,
+        // which would look like an outage.
         let references = &mut self.references;
         let point =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
@@ -665,8 +674,8 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Predicts a router's state, assuming that a router that missed the latest ping stays silent, and
-/// that one that answered it keeps answering.
+/// Predicts a router's state without waiting for further pings. Assumes that a router that missed
+/// the latest ping stays silent, and that any other known router answers.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {
         Reference::Missing => state,

@@ -13,12 +13,12 @@ use crate::model::Mono;
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a manager or remote agent is remembered after the last contact with it. This is
-/// measured up to the latest response from a public address, so contacts don't expire during an
-/// internet outage.
+/// How long a manager or remote agent is remembered after the last contact with it. A contact's age
+/// is measured as of the latest response from any public address, rather than as of now, so
+/// contacts don't expire during an internet outage.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
-/// Maximum number of managers and remote agents to track. A few are enough to tell an internet
-/// outage from hosts that happen to fail at the same time.
+/// Maximum number of managers and remote agents to track. The limit can be low, because it takes
+/// only a few hosts to distinguish an internet outage from coincidental failures.
 const CONTACTS_MAX: usize = 32;
 /// The number of other targets that are probed early when a target does not respond.
 const WITNESSES_MAX: usize = 3;
@@ -84,14 +84,15 @@ pub(super) struct Period {
     pub now: Mono,
 }
 
-/// Counts of responding and unresponsive hosts. A census covers one address scope and all farther
-/// ones, so a census of the LAN also includes hosts on the internet.
+/// Counts of responding and unresponsive hosts. A census of the LAN covers both private and public
+/// addresses, because both are reached through the LAN. A census of the internet connection covers
+/// only public addresses.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// The start time of the first probe that failed since any host last responded. Failed probes
-    /// of hosts that were already unresponsive count too.
+    /// The start time of the earliest failed probe since the last response from any host. Unlike
+    /// `first_silent`, this includes hosts that were already unresponsive before that response.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -124,9 +125,9 @@ impl Peers {
         let previous = known.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // A connection attempt doesn't imply that regular messages will follow, so use the
-            // longer timeout. The agent can reconnect at any time to test whether the manager still
-            // responds.
+            // Use the longer timeout, because a connection attempt doesn't imply that regular
+            // messages will follow. The agent doesn't have to wait for it to expire: it can test
+            // the manager at any time by connecting again.
             Contact::ManagerReached => now.after(CONTACT_LIFETIME),
             Contact::ManagerUnanswered => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
@@ -174,8 +175,9 @@ impl Peers {
         private.0.len() >= WIDESPREAD_MIN
     }
 
-    /// Returns whether any host in `scope` or farther away failed to respond when it was last
-    /// contacted.
+    /// Returns whether any host failed to respond when it was last contacted. Only hosts in `scope`
+    /// or a more distant address scope count: for example, the internet is more distant than the
+    /// LAN.
     pub fn has_unresponsive(&self, scope: AddressScope, now: Mono) -> bool {
         let has_target = self.targets.iter().flatten().any(|target| {
             target.latest != Some(Response::Answered)
@@ -185,8 +187,8 @@ impl Peers {
         has_target || contacts.any(|contact| contact.silent_since <= now)
     }
 
-    /// Counts the responding and unresponsive hosts whose address scope is `scope` or a more
-    /// distant one.
+    /// Counts the responding and unresponsive hosts whose address is in `scope` or farther away.
+    /// From nearest to farthest, the scopes are this host, private addresses and public addresses.
     pub fn census(&self, scope: AddressScope, period: Period) -> Census {
         let mut count = Count::default();
         let mut has_silent_target = false;
@@ -220,18 +222,21 @@ impl Peers {
 
         let mut census = count.finish();
         if !has_silent_target {
-            // Don't infer a network outage unless a target in exactly this scope is unresponsive.
-            // Other hosts are not enough evidence: a manager or agent may have been stopped on
-            // purpose, and a public address can be unreachable while the LAN still works.
+            // Infer a network outage only if an unresponsive target has exactly this address scope.
+            // Other unresponsive hosts are not enough evidence: a manager or agent may have been
+            // stopped on purpose, and a target in a more distant scope, such as the internet, can
+            // be unreachable while the LAN still works.
             census.addresses.silent = 0;
             census.networks.silent = 0;
         }
         census
     }
 
-    /// Chooses targets to probe as a test of the agent's network. Only targets in `scope` or a more
-    /// distant address scope qualify. The search starts at index `start`, and prefers networks in
-    /// which no target has gone unanswered since `recovered`.
+    /// Chooses witnesses: targets to probe in order to test whether the agent's own network works.
+    ///
+    /// A target qualifies if its address scope is `scope` or wider (public is wider than private).
+    /// The search starts at index `start`, and prefers networks in which no target has failed to
+    /// respond since the time `recovered`.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -272,11 +277,12 @@ impl Peers {
 /// The running totals that are used while computing a [`Census`] of responding hosts.
 #[derive(Default)]
 struct Count {
-    /// The hosts that have stopped responding since the last response from any host, each with the
-    /// time at which it stopped.
+    /// The hosts that have gone silent, each with the time at which it did. A host is listed only
+    /// if no other host has responded since then.
     silent: Vec<(Mono, IpAddr)>,
     awaited: Vec<IpAddr>,
-    /// The number of targets whose address is not known yet.
+    /// The number of targets that have not been probed yet, and whose addresses are therefore
+    /// unknown.
     unprobed: usize,
     first_failure: Option<Mono>,
 }

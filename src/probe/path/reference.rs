@@ -26,8 +26,8 @@ const MISSES_MIN: u32 = 3;
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
-/// The initial and maximum delay after a failed search for the ISP's router. The delay doubles
-/// after each failure.
+/// The initial delay before retrying a failed search for the ISP's router. It doubles after each
+/// failure, up to `SEARCH_DELAY_MAX`.
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
@@ -123,7 +123,7 @@ impl Point {
         }
     }
 
-    /// Ignores missed pings that were sent before `from`.
+    /// Stops counting unanswered pings as misses if they were sent before `from`.
     pub fn count_from(&mut self, from: Mono) {
         self.counts_from = self.counts_from.max(from);
         if self.first_miss < from {
@@ -230,9 +230,9 @@ impl ReferencePoints {
     /// Records a response from a public address to a request that was sent at `sent`.
     pub fn record_public_answer(&mut self, sent: Mono, now: Mono) {
         if self.outer.misses > 0 {
-            // The connection works again, so ping the router now. Otherwise, if the connection is
-            // flapping, every ping could fall in an outage, and the router would seem to ignore
-            // pings.
+            // The internet connection works again, so ping the ISP's router now. If we waited and
+            // the connection were flapping, every ping could be sent during an outage, and the
+            // router would seem to ignore pings.
             self.bring_forward(now);
         }
         self.gateway.record_passage(sent);
@@ -246,8 +246,9 @@ impl ReferencePoints {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // The last router search with this destination failed, perhaps because the address is
-            // on the local network. Wait longer, so that other addresses are tried first.
+            // The last search for the ISP's router sent its pings to this address and failed,
+            // perhaps because the address is on the local network. Wait longer, so that other
+            // addresses are tried first.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due
@@ -259,14 +260,14 @@ impl ReferencePoints {
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Abandons the search for the ISP's first router unless `is_peer` accepts its destination,
-    /// meaning that the address still belongs to a target or manager.
+    /// Abandons the search for the ISP's first router if the address being traced no longer belongs
+    /// to a target or manager, as determined by `is_peer`.
     pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
         self.search.take_if(|search| !is_peer(search.destination));
     }
 
-    /// Moves the next round of router pings forward, so that it runs as soon as possible. At most
-    /// one round per ping interval is moved forward.
+    /// Reschedules the next round of router pings to run as soon as possible. This happens at most
+    /// once per ping interval.
     pub fn bring_forward(&mut self, now: Mono) {
         let at = now.max(self.earliest_ping());
         if now >= self.early_round_at && at < self.next_round {

@@ -38,8 +38,9 @@ const FIRST_APART: Duration = Duration::from_millis(25);
 /// How late a scheduled probe may start. A probe is skipped if it is late by more than this, or by
 /// more than half of its interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
-/// How far ahead of schedule a probe may start, to share a wakeup with the previous probe. The limit
-/// is the target's interval divided by [`AHEAD_DIVISOR`], if that is shorter.
+/// How far ahead of schedule a probe may start, so that it can share a wakeup with the previous
+/// probe. For targets with short intervals, the limit is reduced to the interval divided by
+/// [`AHEAD_DIVISOR`].
 const AHEAD_MAX: Duration = Duration::from_millis(25);
 const AHEAD_DIVISOR: u32 = 400;
 
@@ -84,8 +85,9 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether `due` is this target's reserved turn to connect. During backoff, targets that share
-    /// a port take turns, so that a firewall ban can expire.
+    /// Whether this target has reserved a turn to connect, at the time in `due`. While backing off
+    /// from a port that refuses connections, the targets that share it take turns. This lowers the
+    /// connection rate, so that a possible firewall ban can expire.
     has_turn: bool,
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
@@ -452,7 +454,8 @@ impl Slot {
     /// Returns the time until which a due probe must wait to avoid a rate limit on its port, or
     /// `None` if it may start.
     ///
-    /// During backoff, this reserves the port's next time slot, or uses an earlier reservation.
+    /// While the port is in backoff because it keeps refusing connections, its targets take turns
+    /// to connect. This then reserves the next free turn, unless the target already has one.
     fn wait_for_port(&mut self, ports: &mut Ports, now: Mono) -> Option<Mono> {
         let port = self.port?;
         if !self.is_backing_off {

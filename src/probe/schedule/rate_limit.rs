@@ -20,9 +20,11 @@ use std::time::Duration;
 
 use crate::model::Mono;
 
-/// Maximum number of connections that a limited port accepts within [`WINDOW`].
+/// Maximum number of connections that a rate-limited port accepts from one client within
+/// [`WINDOW`].
 const CONNECTIONS_MAX: usize = 5;
-/// The period over which a firewall counts connections, plus a one-second margin.
+/// The 30-second period over which a firewall is assumed to count connections, plus a one-second
+/// margin.
 pub(super) const WINDOW: Duration = Duration::from_secs(31);
 /// The time between connections while waiting for a firewall ban to expire. It is just over half of
 /// the firewall's counting window, so that no window contains more than two connections.
@@ -30,9 +32,9 @@ pub(super) const BACKOFF: Duration = Duration::from_secs(16);
 /// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
 /// at full speed.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a port must keep failing before its probes slow down, if it is probed faster than the
-/// firewall's rate limit allows. Slowing down sooner would defeat the purpose of a short interval,
-/// which is to measure short outages precisely.
+/// How long a port must keep failing before its probes slow down. This applies only to a port that
+/// is probed faster than a firewall's rate limit would allow. Such a short interval is meant to
+/// measure short outages precisely, so the probes must not slow down too soon.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
 /// How long a port is probed at a reduced rate after its rate limit is first detected. This period
 /// doubles each time the limit is detected again.
@@ -71,8 +73,8 @@ impl PortLoad {
         self.probes as usize > CONNECTIONS_MAX
     }
 
-    /// Returns whether the regular probes alone could prolong a firewall ban. They count double
-    /// here, because the firewall counts each rejected connection twice.
+    /// Returns whether the regular probes alone could prolong a firewall ban. During a ban, every
+    /// connection is rejected, and the firewall counts each rejected connection twice.
     fn can_renew_ban(self) -> bool {
         2 * self.probes as usize > CONNECTIONS_MAX
     }
@@ -110,7 +112,8 @@ impl RecentConnections {
 struct Port {
     /// The recent connections that were made for retries and rechecks.
     extra: RecentConnections,
-    /// The recent probes as a firewall would count them: each failed probe counts twice.
+    /// The recent probes as a firewall would count them. Each failed probe counts twice, because
+    /// `ufw limit` counts a rejected connection twice.
     counted: RecentConnections,
     last_probe: Mono,
     last_failure: Mono,
@@ -201,11 +204,11 @@ impl Ports {
     }
 
     /// If the port has just started accepting connections again, returns the earliest time for the
-    /// next one.
+    /// next connection.
     ///
-    /// The refused connections still count towards the firewall's rate limit, so returning to full
-    /// speed immediately could trigger another ban. The wait is never longer than it would be
-    /// during backoff.
+    /// Connections that were refused during a firewall's ban still count towards its rate limit, so
+    /// returning to full speed immediately could trigger another ban. The wait never exceeds the
+    /// interval between connections during backoff.
     pub fn recovering_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
         let port = self.0.get(&load.id)?;
         if load.is_fast() || port.is_unlimited || port.failures > 0 {
@@ -256,9 +259,11 @@ impl Ports {
         true
     }
 
-    /// Records a connection attempt that was not refused, for a port that is probed too rarely to
-    /// reach a rate limit. Stops tracking the port, unless it has had a refusal, retry or recheck
-    /// within the period over which a firewall counts connections.
+    /// Records a connection attempt that was not refused, on a port whose regular probes are too
+    /// infrequent to trigger a firewall's rate limit.
+    ///
+    /// Such a port only needs tracking while a recent refusal, retry or recheck still counts
+    /// towards that limit. Otherwise, its entry is removed.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;

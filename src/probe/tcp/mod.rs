@@ -27,9 +27,9 @@ use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
-/// The connect timeout for a target that runs a script and has the default timeout for scripts.
-/// That default is longer, and applying it to connecting would delay the detection of an
-/// unreachable host.
+/// The connect timeout for a target that runs a script and uses the default `SCRIPT_TIMEOUT`.
+/// Allowing all of that longer timeout for connecting would delay the detection of an unreachable
+/// host.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A callback that probes the target's current addresses. Its argument is the time at which the
@@ -139,8 +139,8 @@ pub fn probe_once(
     }
     let (second, open) = probe.attempt(0, Offer::Full)?;
     let tries = sample.tries + second.tries;
-    // Use the second attempt's result only if it connected. Otherwise report the first attempt's
-    // rejected TLS handshake.
+    // Use the second attempt's result only if it connected. Otherwise, keep the first attempt's
+    // result, in which the server rejected the TLS handshake.
     if open.is_some() {
         sample = Sample { at: sample.at, late_us: sample.late_us, ..second };
     }
@@ -297,8 +297,8 @@ fn run_script(
                 sample.tls = details.map(Box::new);
 
                 runner.step_done(established);
-                // For an HTTP check, the handshake is never the last step, because the request
-                // follows it.
+                // Check whether the handshake is the probe's last step. For an HTTP check it never
+                // is, even if the script has ended, because the request still has to be sent.
                 let is_last = target.kind == CheckKind::Tcp
                     && runner.next(established) == Ok(RunnerStep::Done);
                 evaluate_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;

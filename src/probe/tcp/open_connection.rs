@@ -194,8 +194,8 @@ impl OpenConnection {
         }
     }
 
-    /// Reads once and discards the data. The connection is treated as closed at the end of the
-    /// input, or once the drain limit is reached.
+    /// Reads once and discards the data. The connection is treated as closed at EOF, or once
+    /// `drain_limit` bytes have been discarded in total.
     fn discard_input(&mut self) -> io::Result<()> {
         let count = if self.drain_limit > 0 { self.connection.receive()?.len() } else { 0 };
         self.drained += count;

@@ -12,8 +12,8 @@ use super::{
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 
-/// The extra space in a spare file, which is preallocated so that a value can be saved when the
-/// disk is full. The file's size is twice the length of the serialized value, plus this many bytes.
+/// The fixed part of a spare file's size. The spare is preallocated with this many bytes plus twice
+/// the length of the serialized value, so that the value can still be saved when the disk is full.
 const SPARE_BYTES_MIN: usize = 16 * 1024;
 
 /// Saves a value as JSON, falling back to a preallocated spare file if the disk is full. Returns

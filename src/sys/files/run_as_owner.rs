@@ -1,15 +1,15 @@
 //! Drops root privileges for work in directories that another user controls.
 //!
-//! Root must not follow a path that another user can modify, or give that user its terminal. Work
-//! in such a directory, for example a service's data directory, is therefore done by a process
-//! running as the directory's owner. A planted symlink then grants no extra access, and new files
-//! belong to the right user.
+//! Root must not follow a path that another user can modify, or give that user access to root's
+//! terminal. Work in such a directory, for example a service's data directory, is therefore done by
+//! a process running as the directory's owner. A planted symlink then grants no extra access, and
+//! new files belong to the right user.
 //!
-//! The standard library can only set the user of a program that it executes, and cannot create a
-//! session. So root runs this program again, through `setsid` if there is a terminal. The new
-//! process first enters the directory, which the owner may be unable to reach from outside (as with
-//! systemd's `DynamicUser=`), and then re-executes itself as the owner. None of this applies
-//! outside Unix.
+//! The standard library can switch users only when it executes a program, and it cannot create a
+//! new session to detach from the terminal. So root runs this program again, through `setsid` if
+//! there is a terminal. The new process first enters the directory, because the owner may lack
+//! access to its parent directories (as with systemd's `DynamicUser=`). It then re-executes itself
+//! as the owner. None of this applies outside Unix.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -27,8 +27,8 @@ pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// A hidden first argument for the child process that root starts in order to run a command as the
-/// files' owner. Such a child exits when its parent does.
+/// A hidden first argument that tells a child process to exit when its parent does. Root passes it
+/// when it re-runs a command as the owner of the files.
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;
@@ -136,8 +136,8 @@ impl Owner {
         }
         let moved = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
         let error = match moved {
-            // Fail if we ended up in a different directory, which means that its owner replaced it
-            // with a symlink.
+            // Fail if we ended up in a different directory, which means that the owner of
+            // `self.dir` has replaced that directory with a symlink.
             Ok(dir) if dir != self.dir => io::ErrorKind::NotADirectory.into(),
             Ok(_) => self.exec_as_owner(args),
             Err(error) => error,
@@ -290,11 +290,12 @@ mod unix {
     }
 
     impl Owner {
-        /// Returns the user who controls what `path` resolves to, or `None` if this process is not
-        /// root or no other user controls the path.
+        /// Returns the non-root user who can change what `path` refers to, for example by owning
+        /// one of its parent directories. Returns `None` if there is no such user, or if this
+        /// process is not running as root.
         ///
-        /// The path is resolved as the kernel would resolve it, up to the first component that
-        /// another user can replace.
+        /// Symbolic links are followed as the kernel would follow them, until one is reached that a
+        /// non-root user can replace.
         pub fn controlling(path: &Path) -> Option<Owner> {
             if uid().ok()? != 0 {
                 return None;

@@ -81,7 +81,7 @@ impl OpenSegment {
     }
 
     /// Truncates the file to remove the bytes that haven't been fsynced. If another program has
-    /// shortened the file, that number of bytes is still removed from its current end.
+    /// shortened the file, the unsynced bytes are assumed to still be at its end.
     fn truncate_to_durable(&self) -> io::Result<()> {
         let not_durable = self.bytes - self.durable_bytes;
         let left = disk::file_metadata(&self.file)?.bytes.saturating_sub(not_durable);
@@ -151,7 +151,8 @@ impl Appender {
         let written = self.try_write();
         let written = written.inspect_err(|_| self.give_up())?;
         if written.bytes >= self.segment_bytes_max {
-            // Rotate, so that the next write starts a new segment.
+            // The segment is full. Check that no other program has modified its file, and then set
+            // it aside so that the next write starts a new segment.
             self.check()?;
             self.full.extend(self.open.take());
         }
@@ -236,8 +237,8 @@ impl Appender {
         let line = base.line();
         let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
         if let Err(error) = file.write_all(line.as_bytes()) {
-            // Remove the empty segment file, so that readers don't mistake it for the start of the
-            // agent's records.
+            // Remove the segment file, which has no complete header. Otherwise, readers could
+            // mistake it for the start of the agent's records.
             let _ = disk::remove(&path);
             return Err(error).context(|| format!("write {}", path.display()));
         }

@@ -64,8 +64,9 @@ impl Follower {
                 Ok(Item::End) => {
                     let mut lock = index.lock().expect("journal index lock poisoned");
                     if *from == self.next {
-                        // The newly opened segment file had no records to read, so it may have been
-                        // truncated. Update its end in the index.
+                        // The segment file ended before the record that it was opened to read, so
+                        // it may have been truncated. Update the segment's last sequence number in
+                        // the index.
                         lock.shorten(path, self.next - 1);
                     }
                     // Stop unless the index lists more records, either in another segment file or

@@ -46,8 +46,9 @@ impl Segment {
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // In a compacted segment, use `checksum_of`, which ignores gaps and summaries.
-                    // Local compaction may have created them, so no peer knows their checksums.
+                    // This segment has been compacted, which may have created gap and summary
+                    // records whose checksums no peer knows. `checksum_of` returns `None` for such
+                    // records.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -187,8 +188,11 @@ impl Index {
         self.epochs.iter_mut().rfind(|known| known.epoch == epoch)
     }
 
-    /// Fsyncs the newest segment file of `epoch`, in case its writer was killed before doing so. If
-    /// `trust` is [`SyncTrust::Lost`] or the fsync fails, the file is rewritten instead.
+    /// Fsyncs the newest segment file of `epoch`, in case its writer was killed before doing so.
+    ///
+    /// After a failed fsync, a later one may report success even though data was lost. The file is
+    /// therefore rewritten if this fsync fails, or if an earlier one did (`trust` is
+    /// [`SyncTrust::Lost`]).
     pub fn make_durable(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
         let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
             return Ok(());
@@ -321,8 +325,10 @@ impl Index {
 
     /// Returns the sequence numbers within `segment` at which an overlapping segment starts or
     /// ends. A reader may switch segments at these points, so compaction must not merge records
-    /// across them. Each is returned as an empty `InFlight` range, because compaction never merges
-    /// across the boundary of such a range.
+    /// across them.
+    ///
+    /// Compaction already treats the ends of an `InFlight` range as barriers, so each point is
+    /// returned as an empty range of that type.
     pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);

@@ -165,8 +165,9 @@ pub struct Scanner {
     pub(super) reader: LineReader<File>,
     /// The next expected sequence number.
     pub next: u64,
-    /// The sequence numbers of the line in the reader's buffer, if that line is still waiting to be
-    /// returned. This is the case after reporting a hole before the line, and after `unread`.
+    /// The sequence numbers of the line in the reader's buffer, if that line has yet to be
+    /// returned. A line is held back after `unread`, and when a range of missing or corrupt records
+    /// must be reported before it.
     held: Option<SeqSpan>,
     /// The number of corrupt lines so far, including a corrupt header.
     pub damaged: u64,
@@ -190,7 +191,8 @@ impl Scanner {
         })
     }
 
-    /// Seeks to `bytes` before the end of the file, which may be in the middle of a line.
+    /// Seeks to `bytes` bytes before the end of the file. The new position may be in the middle of
+    /// a line.
     pub(super) fn skip_to_last(&mut self, bytes: u64) -> std::io::Result<u64> {
         let file = self.reader.source();
         let end = file.seek(SeekFrom::End(0))?;

@@ -126,8 +126,9 @@ impl Sender {
         }
     }
 
-    /// Returns a checksum request that serves to test the connection, if the agent has just begun
-    /// to suspect a network outage. Any reply from the manager proves that the network works.
+    /// If the agent has just begun to suspect a network outage, returns a request for a record's
+    /// checksum. The request is sent only to make the manager reply, which proves that the network
+    /// works.
     fn network_probe(&self, path: PathSummary) -> Option<Cursor> {
         if path.queries == self.reported_path.queries {
             return None;
@@ -137,9 +138,9 @@ impl Sender {
         Some((epoch, sent).into())
     }
 
-    /// Returns a checksum request to use as a window probe, if the send window has been full for
-    /// too long. The reply proves that all earlier records have arrived. A manager replies even
-    /// when a failing disk prevents it from acknowledging records.
+    /// If the send window has been full for too long, returns a checksum request that serves the
+    /// same purpose as a TCP window probe. The manager's reply proves that all earlier records have
+    /// arrived. The manager replies even if a failing disk prevents it from acknowledging them.
     fn window_probe(&self, now: Mono) -> Option<Cursor> {
         if !lock(&self.session.shared).flow.start_probe(now) {
             return None;
@@ -173,8 +174,8 @@ impl Sender {
         self.catching_up || self.reported_trouble
     }
 
-    /// Appends either target states or records to `out`. Returns the position of the last record,
-    /// if any was added.
+    /// Appends either a batch of records or a message with the targets' latest states to `out`.
+    /// Returns the epoch and sequence number of the last record appended, if any.
     fn fill_results(&mut self, now: Mono, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let is_first = self.states.next_refresh().is_none();
         let is_behind = self.is_behind() || !self.has_resumed;
@@ -197,8 +198,9 @@ impl Sender {
         }
 
         let has_pending_states = self.states.has_pending();
-        // Keep sending some records even while target states are pending. Only records are
-        // acknowledged, so sending states alone would stall flow control.
+        // Pending target states go first, but send records once more than half a window has been
+        // sent without any. Only records are acknowledged, so sending states alone would fill the
+        // window and stall the link.
         if !has_pending_states || unmarked > window / 2 {
             let records = self.push_records(window, out);
             if records.is_some() {

@@ -14,8 +14,9 @@ use crate::sys::clock;
 
 /// Minimum interval between checks for changed target states while there is a backlog of records.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// Minimum pause between sending full sets of states during a backlog. On a slow link the pause is
-/// longer, so that states use at most a fifth of the bandwidth.
+/// Minimum pause between passes that send the state of every target, while there is a backlog of
+/// records. On a slow link the pause is longer, so that states use at most a fifth of the
+/// bandwidth.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// The targets whose states are waiting to be sent.
@@ -50,11 +51,11 @@ impl StateQueue {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Queues the target states that have changed, and starts a new pass over all targets if one is
-    /// due. Returns whether the refresh took place.
+    /// Queues the targets whose states have changed. If it is time to resend the state of every
+    /// target, queues all targets as well. Returns `false` if the call was skipped.
     ///
-    /// The first call always refreshes. Later calls do nothing unless a refresh is due and there is
-    /// a backlog of records (`is_behind`).
+    /// The first call is never skipped. Later calls are skipped unless there is a backlog of
+    /// records (`is_behind`) and `REFRESH_INTERVAL` has passed since the last refresh.
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
@@ -102,9 +103,11 @@ impl StateQueue {
         (seq, targets)
     }
 
-    /// Queues the targets in `changed`, which covers the state changes up to sequence number `seq`.
-    /// Each target's flag says whether its change is urgent. Non-urgent targets join the current
-    /// pass over all targets.
+    /// Queues the targets in `changed`, and records that all state changes up to sequence number
+    /// `seq` have been queued.
+    ///
+    /// Each name is paired with whether its change is urgent. Urgent targets go in the `urgent`
+    /// queue, and the others in `round`.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

@@ -31,9 +31,12 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// Once a manager has this many forks (new epoch IDs for existing records), the agent stops
-/// creating forks just to fill gaps in that manager's history. The rest of `FORKS_MAX` is reserved
-/// for snapshot restores, where failing to fork would end the session.
+/// Limit on the forks that are created to fill gaps in one manager's history. A fork resends
+/// existing records under a new epoch ID.
+///
+/// Gaps are filled only while the manager has fewer than this many forks of any kind. The rest of
+/// `FORKS_MAX` is reserved for when the agent is restored from a VM snapshot, because the session
+/// would then end if it could not fork.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
 /// State shared by a session's reader and writer threads.
@@ -142,8 +145,8 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
             Message::Overrule => {
-                // Overruling the agent affects its probe results, so a read-only manager is not
-                // allowed to do it.
+                // This message tells the agent to stop assuming that its internet connection is
+                // down. That affects its probe results, so ignore it if the manager is read-only.
                 if self.rights >= Rights::Own {
                     self.agent.prober.overrule_guess();
                 }
@@ -203,15 +206,15 @@ impl Session {
         drop(managers);
 
         // Continue any ongoing search for the point where our records and the manager's diverge.
-        // A manager whose disk has failed reports a cursor of 0 and stores nothing, so abandon the
-        // search in that case. Its next session repeats the comparison.
+        // Abandon it if the manager reports a cursor of 0, as it does when its disk has failed and
+        // it can't store anything. The comparison is repeated in that manager's next session.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
             _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
         };
-        // Compare a checksum only if the search is unfinished and the manager has named a record to
-        // compare. Older managers never name one.
+        // Compare checksums only if the search for the point of divergence is unfinished and the
+        // manager has specified which record to compare. Older managers never specify one.
         let record_to_compare = if search.next().is_some() { cursor.record } else { None };
         if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
@@ -224,11 +227,14 @@ impl Session {
             }
         }
 
-        // Restoring a VM snapshot never changes a run's first record, so a mismatch there has
-        // another cause: the agent deleted records and later recovered them, for example after a
-        // power cut, and the manager holds a gap or summary in their place. Resending them (a
-        // "refill") takes one fork per run. Many runs can be affected at once, so refill only while
-        // this manager has fewer than `REFILL_FORKS_MAX` forks.
+        // Restoring a VM snapshot never changes a run's first record. So if even that record
+        // differs from the manager's copy, the cause is different: the agent deleted records and
+        // later recovered them, for example after a power cut, and the manager holds a gap or
+        // summary in their place.
+        //
+        // Resending such records (a "refill") requires a fork, that is, a new epoch ID for them.
+        // Many runs can be affected at once, and each needs its own fork, so refill only while this
+        // manager has fewer than `REFILL_FORKS_MAX` forks.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
         let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
@@ -259,11 +265,13 @@ impl Session {
         Ok(())
     }
 
-    /// Shortens a status that carries a checksum request, by omitting the other earlier runs that are
-    /// still being compared with the manager's records.
+    /// Shortens a status message that asks the manager for a checksum. Runs that are still being
+    /// compared with the manager's records are omitted, except for the current run and the one that
+    /// the request is about.
     ///
-    /// A power cut can bring back hundreds of deleted runs, and each needs several requests. If every
-    /// request listed all of those runs, the requests would occupy a slow link for minutes.
+    /// After a power cut, hundreds of deleted runs can reappear on disk, and comparing each takes
+    /// several requests. If every request listed all of those runs, the requests would occupy a
+    /// slow link for minutes.
     pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
         let (Some(request), Some(current)) = (&status.compare, status.epochs.last()) else {
             return;
@@ -372,8 +380,9 @@ impl Agent {
         }
     }
 
-    /// Returns all runs, oldest first, as the manager in session `serial` knows them. A run is
-    /// split into parts wherever restoring a snapshot started a new epoch for that manager.
+    /// Returns all runs, oldest first, as seen by the manager whose session has the given serial
+    /// number. A run is split into parts wherever it continued under a new epoch ID for that
+    /// manager, which happens after the agent's host is restored from a snapshot.
     fn parts(&self, serial: u64) -> Vec<RunPart> {
         let runs = self.recorder.spool.runs();
         lock(&self.managers).parts(serial, runs)

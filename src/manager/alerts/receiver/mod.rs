@@ -80,13 +80,14 @@ pub struct ReceiverState {
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The time of the last fleet edit that the target names in this state reflect. Later renames
-    /// still have to be applied.
+    /// The time of the latest fleet edit whose target renames have been applied to this state.
+    /// Renames in later edits are still pending.
     pub named_at: Option<Wall>,
-    /// The last condition that was delivered for each recently reported target, oldest first.
+    /// The targets that recent messages were about, each with the last condition that this receiver
+    /// was told of. The least recently reported target comes first.
     pub latest: Option<Vec<(Name, Notified)>>,
-    /// The open incidents that have been reported to the receiver. An incident means that one agent
-    /// can't check a set of targets.
+    /// The open incidents that have been reported to the receiver. Each incident is a set of
+    /// targets that one agent can't check.
     pub(crate) incidents: Option<Vec<Incident>>,
     /// The value that `incidents` will take once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
@@ -128,8 +129,8 @@ pub struct Receiver {
     burst_at: Wall,
     /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`].
     try_at: Wall,
-    /// Whether deliveries are failing permanently. If so, the other receivers are notified of the
-    /// failure.
+    /// Whether deliveries are being rejected for a reason that is unlikely to go away by itself,
+    /// such as a bad address. If so, the other receivers are notified of the failure.
     is_rejecting: bool,
     /// Whether the last delivery failure was for an earlier message, not the current one.
     is_failure_past: bool,
@@ -297,8 +298,9 @@ impl Receiver {
         changes
     }
 
-    /// Stores the updated `incidents` immediately, without waiting for a delivery. Also schedules
-    /// the next review, and ends the `group_wait` period if there is a new incident.
+    /// Stores the updated `incidents` immediately, without waiting for a delivery, and records when
+    /// the next "target can't be checked" alert is due. If `review` opened a new incident, this
+    /// also ends the `group_wait` period.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -313,7 +315,9 @@ impl Receiver {
         }
     }
 
-    /// Returns the incidents that will be open once a message with these `events` is delivered.
+    /// Returns the incidents that will be open once a message with these `events` is delivered, or
+    /// `None` if there will be none. An incident is a reported problem in which an agent can't
+    /// check some of its targets.
     fn incidents_after(&self, events: &[AlertEvent], review: &Review) -> Option<Vec<Incident>> {
         let mut incidents = self.state.incidents.clone().unwrap_or_default();
         for event in events {
@@ -339,8 +343,9 @@ impl Receiver {
         self.state.in_flight = Some(message);
     }
 
-    /// Removes the entries for ended problems whose recovery message no longer needs to be
-    /// repeated. If the manager was renamed, also removes the entries under its old name.
+    /// Forgets resolved problems once their recovery message no longer needs to be resent (only
+    /// Alertmanager needs it resent). If the manager was renamed, also forgets what was reported
+    /// under its old name.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -364,8 +369,9 @@ impl Receiver {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // A burst of events normally delays the message further, so that they are sent together.
-        // Services such as PagerDuty group events themselves, so they don't need this delay.
+        // After a message with many events, the next message is normally delayed further, so that
+        // it can include the rest of the burst. Services such as PagerDuty group events themselves,
+        // so they don't need this delay.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         let burst_ends = if groups_bursts { self.burst_at.after(BURST_WAIT) } else { Wall(0) };
         self.due_at = since.after(self.rule.group_wait).max(burst_ends);
@@ -477,8 +483,8 @@ impl Receiver {
         events: &[AlertEvent],
     ) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
-            // `event` is about the same subject, but may report a different problem or a later
-            // outage. If so, list this outage separately.
+            // The message already has an event about this subject. List `outage` separately only if
+            // that event reports a different problem or a later outage.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(known) = self.state.notified.get(&outage.subject) else { return true };
@@ -580,8 +586,8 @@ impl Receiver {
 
     fn record_latest(&mut self, now: Wall) {
         let latest = self.state.latest.get_or_insert_default();
-        // Iterate in reverse, so that a target's current state is stored last and wins. The message
-        // lists it before the target's past outages.
+        // The message lists a target's current state before its past outages. Iterate in reverse,
+        // so that the current state is stored last and overwrites them.
         for event in self.state.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
@@ -618,9 +624,9 @@ impl Receiver {
         self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
-    /// Abandons the message that is being sent. It may or may not have arrived, so each subject is
-    /// recorded as notified with whichever is worse: its previous condition or the one in the
-    /// message.
+    /// Abandons the message that is being sent. It may or may not have arrived, so for each target
+    /// or other subject in it, assume that the receiver knows the worse of two conditions: the one
+    /// reported earlier and the one in this message.
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
@@ -634,12 +640,14 @@ impl Receiver {
         self.save_at = Some(now);
     }
 
-    /// Returns the condition that `message` reports for each subject. An event for an outage that
-    /// has already ended counts as a recovery if its subject was last reported as down.
+    /// Returns the condition that `message` reports for each subject. If a subject was last
+    /// reported as down, an event that describes a past outage counts as its recovery. This does
+    /// not apply to services that track incidents, such as PagerDuty.
     fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut reported = BTreeMap::new();
-        // Don't count a finished outage as a recovery for services such as PagerDuty, because they
-        // close an incident only on an explicit recovery event.
+        // For incident services such as PagerDuty, don't count an event about a past outage as a
+        // recovery. Such events are never sent to these services, so the incident stays open until
+        // an explicit recovery event closes it.
         let past = message.events.iter().filter(|event| {
             event.is_past()
                 && !self.rule.has_incidents()
@@ -666,7 +674,7 @@ impl Receiver {
         {
             return None;
         }
-        // Start a new thread if the previous message may have been lost.
+        // Start a new e-mail thread if the previous message may not have arrived.
         let known = self.state.notified.get(subject).filter(|known| !known.unsure);
         known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
     }
@@ -709,8 +717,9 @@ impl Receiver {
         }
     }
 
-    /// Returns the changes to report for all subjects that either have a problem now or had one in
-    /// the last message. `ended` holds the unreported past outages.
+    /// Returns the changes to report to the receiver. Considers every subject that has a problem
+    /// now, or that the receiver was last told has one. `ended` holds the outages that have ended
+    /// but have not been reported yet.
     fn differences(
         &self,
         facts: &impl AlertSource,
@@ -752,8 +761,8 @@ impl Receiver {
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // The subject is healthy now, so report the end of `outage`. If it failed again in the
-            // meantime, that failure was too short to count as an outage.
+            // The subject is healthy now, so report the end of `outage`. Any failure since then was
+            // too short to count as an outage, or `outage` would not be the most recent one.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
             // Report a new outage, because the subject has recovered and failed again since it was
             // last reported as down.
@@ -765,10 +774,12 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns the last notification about `subject` that was sent to the receiver.
+    /// Returns what the receiver can be assumed to know about `subject`, which is normally the last
+    /// notification that it was sent.
     ///
     /// If that notification reported the current condition (`is`) but may have been lost, it is
-    /// treated as never sent. The result is then `Fine`, so that the problem is reported again.
+    /// treated as never sent. The returned condition is then `Fine`, so that an ongoing problem is
+    /// reported again.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
@@ -789,9 +800,11 @@ impl Receiver {
     /// Returns the condition to report to this receiver for `subject`, or `None` if there is
     /// nothing to report yet.
     ///
-    /// A slow target counts as up unless the receiver subscribes to `slow`. A flapping target can
-    /// still count as down while it is responding. It is then reported as flapping, unless the
-    /// receiver was already told that it is down, in which case this returns `None`.
+    /// A slow target counts as up unless the receiver subscribes to `slow`.
+    ///
+    /// The outage of a flapping target is treated as ongoing until the flapping ends, so its
+    /// condition can be `Down` while it is responding. Such a target is reported as flapping. If
+    /// the receiver was already told that it is down, this returns `None` instead.
     fn wanted_fact(&self, facts: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
         let is = facts.fact(subject)?;
         let condition = match is.condition {

@@ -80,8 +80,8 @@ impl Receiver {
                 }
                 error.to_string()
             }
-            // Resending the same message would fail again, so give up on it and mark it as
-            // delivered.
+            // Resending the same message would fail again, so give up on it. Mark it as delivered
+            // to prevent further attempts.
             Retry::Shorter | Retry::SkipMessage => {
                 self.mark_delivered();
                 self.is_failure_past = true;

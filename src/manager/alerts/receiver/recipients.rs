@@ -19,7 +19,8 @@ const DEFERRED_MAX: usize = 20;
 /// How long to keep retrying a message for a recipient that the mail server refused.
 const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
-/// The refused recipients of one receiver, and the messages that have not reached them yet.
+/// The recipients of an e-mail receiver that the mail server refused, and the messages that have
+/// not reached them yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Recipients {
     /// The recipients for whom the mail server refused the latest message.

@@ -48,7 +48,7 @@ struct AgentHistory {
 
 /// The records and connection changes that the manager received during a period.
 pub struct Arrivals {
-    /// Connects and disconnects, in chronological order.
+    /// The agents' connections and disconnections, in chronological order.
     pub link_changes: Vec<LinkChange>,
     histories: Vec<AgentHistory>,
     span: Span,

@@ -169,7 +169,7 @@ fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
 struct ReplayManager<'f> {
     fleet: &'f Fleet,
     silences: &'f Silences,
-    /// The connection changes that have not been applied yet.
+    /// The agents' connects and disconnects that have not been replayed yet.
     link_changes: &'f [LinkChange],
     board: Board,
     rounds: Rounds,
@@ -286,7 +286,8 @@ impl<'f> ReplayManager<'f> {
             return now.after(pause);
         };
         // Don't skip ahead while a receiver is in its `group_wait` period, or has yet to see this
-        // round's results. In the latter case, `pause` is shorter than the maximum.
+        // round's results. `pause` is the time until the receivers are next updated, so it is below
+        // the maximum if this round didn't update them.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

@@ -33,8 +33,8 @@ pub trait AlertSource {
     /// Builds the alert event for a change, including a description and the target's status as seen
     /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns the reason why each stale or unknown target can't be checked, including targets that
-    /// are still in their grace period. Muted targets are omitted.
+    /// Returns the reason why each stale or unknown target can't be checked, even if the grace
+    /// period before the problem is reported has not ended yet. Muted targets are omitted.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target can currently be checked, and since when.
     fn visibility(&self, target: &Name) -> Visibility;
@@ -250,12 +250,12 @@ impl Board {
         }
     }
 
-    /// Returns an agent's last announced condition, or `None` if the agent is muted or the
-    /// condition can't be confirmed.
+    /// Returns an agent's last announced condition, or `None` if the agent is muted or no current
+    /// results confirm the condition.
     ///
-    /// If the agent has targets that test its uplink, it must report on one of them before it is
-    /// confirmed to be fine or to have an uplink outage. Confirming an uplink outage also requires
-    /// at least one of those targets to be unmuted.
+    /// Confirmation is needed only if the agent has targets that test its uplink. In that case,
+    /// `Fine` and `UplinkDown` are returned only after the agent has reported on one of those
+    /// targets. `UplinkDown` also requires at least one of them to be unmuted.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {

@@ -13,8 +13,8 @@ impl Link {
         lock(&self.inner).state.site_context(now)
     }
 
-    /// Updates the disconnections in the agent's state. Returns whether the state should be saved
-    /// now.
+    /// Updates the list of the agent's disconnections ("absences") in its persistent state. Returns
+    /// whether that state should be saved now.
     pub(crate) fn update_absences(&self) -> bool {
         let now = self.manager.now();
         let unexplained = self.manager.board().take_unexplained_absence(&self.name);
@@ -39,9 +39,9 @@ impl Link {
         std::mem::take(&mut inner.has_unsaved_absence)
     }
 
-    /// Ends the ongoing disconnection of an agent that was removed from the fleet. The agent will
-    /// never deliver records that show what happened, so a long disconnection counts as an outage
-    /// of its site.
+    /// Records the end of the current disconnection of an agent that was removed from the fleet.
+    /// The agent will never deliver the records that would show whether its site was working
+    /// meanwhile, so a long disconnection counts as a site outage.
     pub(super) fn close_absence(&self) {
         let now = self.manager.now();
         let mut inner = lock(&self.inner);

@@ -96,8 +96,8 @@ struct Inner {
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// Whether there is an unsaved change to the agent's absences: either a new disconnection, or
-    /// one that was newly classified as a site outage. Such changes are saved promptly, because
+    /// Whether the list of the agent's disconnections has an unsaved change: one was added, or was
+    /// reclassified as an outage of the agent's site. Such changes are saved promptly, because
     /// reports read them from disk.
     has_unsaved_absence: bool,
     /// The number of sessions so far, which also serves as the ID of the current session.
@@ -197,9 +197,9 @@ impl Link {
     /// Tells the agent to stop assuming that its internet connection is down.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
-        // Recheck that the connected agent reports a network fault. Since the caller checked, it
-        // may have been replaced by an older release, which reports no such faults and would reject
-        // the `Overrule` message.
+        // Check again that the agent is connected and reports a network fault. An older release of
+        // the agent may have connected since the caller's check. Such a release never reports
+        // network faults, and would reject the `Overrule` message.
         let is_guessing = inner.shown.connected && inner.shown.path.is_some();
         if is_guessing && !inner.outbox.contains(&Message::Overrule) {
             inner.outbox.push_back(Message::Overrule);
@@ -208,7 +208,9 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Marks record `seq` as evaluated. Returns false if it has been evaluated before.
+    /// Marks the records of `epoch` up to `seq` as evaluated by the board (the live monitoring
+    /// state). Returns false if record `seq` was already marked, as happens when the agent resends
+    /// it.
     pub fn advance_board_cursor(&self, epoch: Epoch, seq: u64) -> bool {
         let cursors = &mut lock(&self.inner).board_cursors;
         if cursors.len() > BOARD_CURSORS_MAX {
@@ -282,13 +284,13 @@ impl Link {
                 // Don't log this disconnect, because it is already reported as an event.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // After the first failure, log further ones only if the agent was reachable.
-                // Failing to connect to a reachable agent usually means that the key is wrong.
+                // After the first failure, log further ones only if the agent was reachable. If it
+                // was reachable but no session was established, the key is usually wrong.
                 self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
-            // If the agent initiates the connection, use the shortest reconnect delay, because the
-            // agent applies its own backoff. This delay is only a safeguard against an agent that
-            // doesn't.
+            // If the agent is the side that connects, use the shortest reconnect delay, because the
+            // agent applies its own backoff. The delay then only guards against an agent that fails
+            // to back off.
             let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
             let until = clock::mono().after(backoff_delay(failures, clock::random()));

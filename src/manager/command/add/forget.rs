@@ -74,9 +74,10 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     Ok(text)
 }
 
-/// Removes the entries that `selectors` match from `fleet`. `has_data` lists the selectors that
-/// match recorded data. These need not match anything in `fleet`, as their targets may already have
-/// been removed.
+/// Removes the entries that `selectors` match from `fleet`.
+///
+/// `has_data` lists the selectors that match recorded data. Such a selector need not match anything
+/// in `fleet`, because its targets may already have been removed.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -96,8 +97,9 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // If a target is selected only through its group, don't send its name. That way, the
-            // data recorded while it was in other groups is kept.
+            // If a target is selected only through its group, send just the group. Sending the
+            // target's name would also make the manager forget the data recorded while it was in
+            // other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());
@@ -122,7 +124,8 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
     }
 }
 
-/// Handles a [`HAS_DATA`] request.
+/// Handles a [`HAS_DATA`] request. Returns the selectors that match a removed target or a group
+/// with recorded history, one per line.
 pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
     matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));

@@ -168,13 +168,14 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let text = words.join(if is_single_target { " " } else { "\n" });
     let mut rows = parse_service_list(&text);
     for row in &mut rows {
-        // A typed target's name was chosen by the user, so use it to detect duplicates. Lines
-        // pasted from a table are compared by address instead.
+        // If the user typed the target, they chose its name, so detect duplicates by name. For
+        // lines pasted from a table, detect them by address instead.
         row.is_named = !is_table_row(&row.text);
 
         let lacks_port = matches!(row.endpoint, Err(SkipReason::Unsupported(NO_PORT)));
-        // Don't turn the row into a ping target if its name would be an IP address. The input
-        // `10.0.0.7 10.0.0.8` means two hosts, not a name and a host.
+        // Don't turn the row into a ping target if its name would be an IP address. A user who
+        // types `10.0.0.7 10.0.0.8` means two hosts, not one target named `10.0.0.7` that pings
+        // `10.0.0.8`.
         let is_named_by_ip = row.names.first().is_some_and(|name| name.parse::<IpAddr>().is_ok());
         if lacks_port && !is_named_by_ip && !is_table_row(&text) {
             if let Ok(address) = TargetAddress::ping(&row.text) {
@@ -415,8 +416,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Suggest using groups only if some new target is not restricted to a site, and so would be
-    // probed by every agent. Heartbeats and manager-only targets don't count.
+    // Suggest groups only if some new target would be probed by every agent, because it isn't in a
+    // site (a group with its own agents). Heartbeats and targets that only the manager probes don't
+    // count.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -425,7 +427,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     outcome
 }
 
-/// Returns whether the fleet has remote agents, but none of them belongs to `target`'s group.
+/// Returns whether `target`, if it has credentials, is left to the manager to probe even though the
+/// fleet has remote agents. This is the case if it has no group, or its group lists no agents.
 fn is_left_to_manager(fleet: &Fleet, target: &FleetTarget) -> bool {
     let group = fleet.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
     fleet.agents.iter().any(|agent| !agent.is_built_in())
@@ -463,8 +466,8 @@ fn look_up<'a>(
 
 /// Builds the target for one entry of the input, or returns `None` if the fleet already has it.
 ///
-/// To detect duplicates, heartbeats and targets from the command line are looked up by name, and
-/// other entries by address. For a URL, the HTTP request is compared too.
+/// Duplicates are detected by name if the entry is a heartbeat check or a target typed on the
+/// command line, and by address otherwise. For a URL, the HTTP request is compared too.
 fn new_target(
     row: &Service,
     fleet: &Fleet,

@@ -178,7 +178,8 @@ struct EpochScan {
     order: u64,
     /// The sequence number just before the first record in the oldest file.
     before: u64,
-    /// The cumulative record counts up to the start of the oldest file, if that file stores them.
+    /// The totals for all of this epoch's records before the oldest file, as stored in that file's
+    /// header. `None` if the header can't be read.
     base: Option<Totals>,
     totals: Totals,
     missing: u64,
@@ -205,9 +206,9 @@ impl EpochScan {
         Ok(scan)
     }
 
-    /// Compares the records on disk with the saved metadata for this epoch (`run`), and with the
-    /// last sequence number that the agent has reported (`announced`). `has_list` says whether a
-    /// saved list of epochs exists.
+    /// Compares this epoch's records on disk with its saved metadata (`run`), and with the last
+    /// sequence number that the agent has reported (`announced`). `has_list` says whether the file
+    /// that lists the agent's epochs exists.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
         // Without a saved list of epochs, assume that the retention policy deleted all records
         // before the oldest file.

@@ -74,7 +74,7 @@ struct SettingRow {
     value: String,
 }
 
-/// The state of the screen between two lines of input.
+/// The state that the "view and modify" screen keeps from one line of input to the next.
 #[derive(Default)]
 struct Editor {
     /// The list as it was last displayed.
@@ -408,7 +408,8 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
-    // Collect the settings that can fill the address column. At most one of them has a value.
+    // These settings can be shown in the address column. An item has a value for at most one of
+    // them.
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),

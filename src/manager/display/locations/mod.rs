@@ -21,7 +21,8 @@ words! {
     /// that set its colour and shape on the status page.
     pub enum StateClass {
         Down = "down",
-        /// Unreachable, or without recent results.
+        /// The target is failing while one of its dependencies is down, or it has no recent
+        /// results.
         Unreachable = "unreachable",
         /// Slow or flapping.
         Slow = "slow",

@@ -25,7 +25,7 @@ const FRAME_LINES: usize = 6;
 /// Maximum height, in lines, of the area at the bottom of the screen that lists agent problems and
 /// events. The area takes an eighth of the screen's height, up to this limit.
 const BOTTOM_MAX: usize = 10;
-/// Maximum number of targets from later pages whose names are listed below the table.
+/// Maximum number of target names listed below the table as a preview of the following pages.
 const OTHERS_MAX: usize = 40;
 
 /// An SGR escape sequence (ECMA-48) that sets the colour of a piece of text.

@@ -11,8 +11,8 @@ use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 use crate::model::config::Fleet;
 
-/// Maximum number of agents listed by name in the note about agents that can't check their own
-/// network.
+/// Maximum number of agents named in the note about "guessing" agents. These have no routers to
+/// ping, so they can only guess whether their own network works.
 const GUESSING_NAMES_MAX: usize = 3;
 
 /// Formats the complete output of `status`. The snapshot must contain the per-agent status of every

@@ -1,6 +1,7 @@
 //! The table of sites in the short form of `status`, with one line per site.
 //!
-//! Each group is a site. A target that has no group and only one agent belongs to that agent's
+//! Each group counts as a site, and so does each agent that is in no group. A target belongs to the
+//! site of its group. If it has no group and only one agent probes it, it belongs to that agent's
 //! site.
 
 use std::collections::HashMap;

@@ -28,8 +28,9 @@ pub struct FleetTimelines {
     /// The timeline of each agent-target pair, before failures are masked during uplink or
     /// dependency outages.
     pub measured: Vec<Timeline>,
-    /// For each agent-target pair, the timeline with failures masked during uplink or dependency
-    /// outages, or `None` if nothing is masked. Boxed because it is rarely set.
+    /// For each agent-target pair, a copy of its timeline that hides the failures that occurred
+    /// while the agent's uplink or one of the target's dependencies was down. `None` if there is
+    /// nothing to hide. Boxed because it is rarely set.
     suppressed: Vec<Option<Box<Timeline>>>,
     /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,

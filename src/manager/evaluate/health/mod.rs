@@ -112,7 +112,8 @@ impl Health {
         }
     }
 
-    /// Returns the new state and its start if the recent results call for a change.
+    /// Returns the new state and the time at which it began, or `None` if the recent results don't
+    /// justify a change of state.
     fn decision(&self, rules: &Rules) -> Option<(State, Wall)> {
         let (newest, at) = *self.recent.back()?;
         let since = match (self.decided.map(|(state, _)| state), newest) {

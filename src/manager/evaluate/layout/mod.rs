@@ -63,8 +63,8 @@ pub struct FleetLayout {
     target_nos: ByName<TargetNo>,
     /// For each agent, the rows of its current anchors (the targets used to test its uplink).
     pub anchors: Vec<Vec<RowNo>>,
-    /// The history of `anchors`. For each agent, lists the periods in which it had anchors, and the
-    /// agent-target pairs that tested its uplink during each period.
+    /// The history of `anchors`. For each agent, lists the periods in which it had anchors (targets
+    /// used to test its uplink), each with the rows of those anchors.
     pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
     /// The targets in topological order: each comes after those that it depends on.
     pub order: Vec<TargetNo>,
@@ -170,7 +170,8 @@ impl FleetLayout {
             self.add_dependency(target, parent, span);
         }
         for (target, parent, span) in former {
-            // Skip a former dependency if it would form a cycle with those added so far.
+            // Skip a dependency that no longer applies if it would form a cycle with those added so
+            // far.
             if !self.depends_on(parent, target) {
                 self.add_dependency(target, parent, span);
             }

@@ -139,9 +139,9 @@ impl RowTimeline {
         self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
     }
 
-    /// Discards the state changes after `at`. `is_success` is the outcome of the next probe. If it
-    /// agrees with the state at `at`, that state remains confirmed. Otherwise, the state must be
-    /// determined afresh.
+    /// Discards the state changes after `at`, because the clock was set back. `is_success` is the
+    /// outcome of the probe that started at `at`. If that outcome agrees with the last remaining
+    /// state, the state is kept. Otherwise, the state must be determined afresh.
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);
@@ -162,8 +162,9 @@ impl RowTimeline {
 
     /// Records that the target is probed every `interval`, starting at `at`.
     ///
-    /// The target keeps its state if probing is `resumed` after a restart, or if only its settings
-    /// or name have changed, unless the last result has become stale.
+    /// The target's state carries over if probing is `resumed` after a restart, or if only the
+    /// target's settings or name have changed. Even then, the state becomes stale if the last
+    /// result is too old.
     pub fn start_probing(&mut self, at: Wall, interval: Duration, resumed: bool) {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN

@@ -130,7 +130,8 @@ pub(crate) struct Absence {
 pub(crate) struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
-    /// A recent time at which the agent was connected, or `None` if it is disconnected.
+    /// The time at which this context was created, if the agent was connected then. Otherwise
+    /// `None`.
     pub connected_at: Option<Wall>,
     /// The periods in which the agent had anchors: targets that test its uplink.
     pub anchored: Vec<Span>,
@@ -164,8 +165,8 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // Discard outages that the agent merely inferred, if it had targets that test its uplink at
-        // the time. Those targets are better evidence than an inference.
+        // Discard an outage that the agent merely inferred if, at the time, it had anchors (targets
+        // that test its uplink). Anchors are better evidence than an inference.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));

@@ -182,8 +182,8 @@ impl SiteRecords {
 
 impl Run {
     fn apply_clock(&mut self, boot: &str, up_ms: u64, at: Wall) {
-        // Set `last` even if that moves it backwards, because the agent's clock may have been wrong
-        // until now.
+        // Update the time of the run's last record even if that moves it backwards, because the
+        // agent's clock may have been wrong until now.
         self.last = at;
         if self.boot.is_none() {
             if self.has_start {
@@ -232,8 +232,8 @@ impl Run {
         if !next.has_start {
             return None;
         }
-        // If the agent stayed connected to the manager until it stopped, use their last contact as
-        // the stop time.
+        // If the manager saw the agent disconnect at the end of this run and stay away until the
+        // next one, use the time of the disconnection as the stop time.
         let absences = &context.absences;
         let index = absences.partition_point(|absence| absence.span.from < next.first);
         if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
@@ -244,8 +244,8 @@ impl Run {
             }
         }
 
-        // The manager's last contact with the agent doesn't show when it stopped. Assume that it
-        // stopped when the first probe that it missed was due.
+        // The time of the manager's last contact with the agent can't be used as the stop time.
+        // Assume instead that the agent stopped when its first missed probe was due.
         let Schedule { interval, targets } = next.resumed?;
         let spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
@@ -348,9 +348,9 @@ pub(super) fn run_timeline(
     SiteTimeline { running: Spans::new(running).into(), outages }
 }
 
-/// Returns an outage that covers the time from the end of `fault` until the restarted agent
-/// detected the same network fault again. Returns `None` if the agent did not detect it again soon
-/// after restarting.
+/// Returns an outage that fills the gap in a network fault that an agent restart interrupted. The
+/// gap runs from the end of `fault` until the agent detected the same fault again. Returns `None`
+/// if it didn't do so soon after restarting.
 fn bridge_restart(fault: &SiteOutage, outages: &[SiteOutage]) -> Option<SiteOutage> {
     let resumed = outages.iter().find(|next| {
         next.cause == fault.cause

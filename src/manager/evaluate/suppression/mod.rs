@@ -29,8 +29,8 @@ use crate::model::{Rules, Versioned, Wall};
 /// counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
-    /// The estimated time of the last successful probe of the uplink or dependency. If a target
-    /// goes down after this time, the uplink or dependency is assumed to be the cause.
+    /// The estimated time at which the uplink or dependency last responded to a probe. If a target
+    /// behind it goes down after this time, this outage is assumed to be the cause.
     pub last_answer: Wall,
     pub span: Span,
 }
@@ -79,9 +79,9 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
 /// Returns the state changes of `timeline` as of `now`, with the down state replaced by
 /// `replacement` wherever an uplink or dependency outage in `causes` explains it.
 ///
-/// If the target is still down after its cause has recovered, the second return value is when that
-/// will count as a separate outage. The caller must call this function again then, even without new
-/// results.
+/// If the target stays down after the uplink or dependency recovers, it soon counts as having an
+/// outage of its own. The second return value is the time at which that will happen. The caller
+/// must call this function again at that time, even if there are no new results.
 pub fn suppressed(
     timeline: &Timeline,
     rules: &Versioned<Rules>,
@@ -97,8 +97,8 @@ pub fn suppressed(
             continue;
         }
 
-        // If the target is still down after an outage of its uplink or a dependency ends, it must
-        // stay down for `min_outage` before this counts as an outage of its own.
+        // A target may still be down after an outage of its uplink or a dependency ends. That
+        // counts as the target's own outage only if it stays down for another `min_outage`.
         let Rules { interval, down_after, .. } = rules.at(period.from);
         let min_outage = interval.saturating_mul(*down_after);
 

@@ -19,8 +19,8 @@ use crate::model::Mono;
 /// Minimum number of hosts that must stop responding together before the agent's network is
 /// considered down.
 pub const HOSTS_MIN: usize = 3;
-/// The maximum time to wait for a response from another host, which would show that the agent's
-/// network works.
+/// How long to wait, after an unanswered probe, for a response from another host. Such a response
+/// would show that the agent's network works. After this time, the probe is classified without one.
 const DOUBT_MAX: Duration = Duration::from_secs(15);
 /// Maximum number of unanswered probes that are buffered until their cause is known.
 const WAITING_MAX: usize = 4096;
@@ -38,11 +38,11 @@ pub struct Silence<K> {
 #[derive(Debug)]
 struct Waiting<K, T> {
     silence: Silence<K>,
-    /// Whether this failure may have been caused by a brief network outage. If so, it remains
-    /// unclassified until the target's next result arrives.
+    /// Whether this failure may have been caused by a brief network outage. If so, neither the
+    /// target nor the agent's network is blamed for it until the target's next result arrives.
     is_doubted: bool,
-    /// Whether this is the target's next result after a failure marked `is_doubted`. If so, it
-    /// determines the cause of both failures.
+    /// Whether this failure follows one of the same target that is marked `is_doubted`. If so,
+    /// whatever is blamed for this failure (the target or the agent's network) is blamed for both.
     is_next: bool,
 
     /// Whether the agent's network was working during the probe, or `None` if that is not known
@@ -52,8 +52,9 @@ struct Waiting<K, T> {
 }
 
 impl<K, T> Waiting<K, T> {
-    /// Returns whether the cause of this failure is still unknown and depends on whether another
-    /// host responds.
+    /// Returns whether this failure is waiting for another host to respond, which would show that
+    /// the agent's network was working. Returns `false` if the cause is already known, or will be
+    /// decided by the target's next result.
     fn is_open(&self) -> bool {
         self.worked.is_none() && !self.is_doubted
     }
@@ -75,10 +76,11 @@ struct Route {
 /// What is known about the state of the agent's network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NetworkState {
-    /// When this address scope became unreachable, or `None` if it is not considered down.
+    /// When the agent's network failed, or `None` if it is not considered down. If several address
+    /// scopes are unreachable, this is the earliest of their failure times.
     pub fails: Option<Mono>,
-    /// Whether the cause of any failure is still undecided, pending a response from another host
-    /// that would show that the network works.
+    /// Whether any failed probe can't be blamed on its target yet, because no other host has
+    /// responded to show that the agent's network works.
     pub is_open: bool,
     /// Whether any host has ever responded.
     pub has_worked: bool,
@@ -95,7 +97,8 @@ pub struct Network<K, T> {
     waiting: Vec<Waiting<K, T>>,
     /// The targets that failed to respond while the network was known to be working.
     known_silent: HashSet<K>,
-    /// A counter that is incremented when results are added to or released from the buffer.
+    /// A counter that is incremented whenever unanswered probes are added to or removed from
+    /// `waiting`.
     pub changes: u64,
 }
 
@@ -133,16 +136,17 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // A network outage may have just ended, so it could explain any failure up to now. This
-            // applies to every address scope, even those more distant than the host that answered.
+            // A network outage may have just ended, and it could explain any failure up to now.
+            // Assume this for every address scope. For example, if a LAN host has just answered,
+            // the outage could also explain failures of internet hosts.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
         }
     }
 
-    /// Records that a target has responded. Any of its earlier failures that are still unclassified
-    /// are blamed on the agent's network.
+    /// Records that a target has responded. This suggests that the target was up all along, so its
+    /// earlier failures whose cause is still unknown are blamed on the agent's network.
     pub fn answers(&mut self, target: &K) {
         // Removing from an empty set would still hash the key, and this runs for every result.
         if !self.known_silent.is_empty() {
@@ -169,11 +173,12 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Decides whether the agent's network caused the buffered failures. The decision is deferred,
-    /// up to a limit, while a response could still show that the network works.
+    /// Decides whether the agent's network caused the buffered failures. The decision is deferred
+    /// for a limited time while a response could still show that the network works.
     ///
     /// `may_answer(scope)` returns whether a host in that address scope, or in a more distant one,
-    /// might still respond.
+    /// might still respond. From nearest to farthest, the scopes are the agent's own addresses,
+    /// private addresses and public addresses.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;

@@ -45,12 +45,12 @@ pub(super) struct PartialOutage {
 pub(super) struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
-    /// When the maintenance window was added to the fleet file, or `None` unless that was after
-    /// this occurrence began.
+    /// When the maintenance window was added to the fleet file, if it was added after this
+    /// occurrence began. Otherwise `None`.
     pub entered_afterwards: Option<Wall>,
     /// The maintenance window's comment, as plain text. It must be escaped before it is displayed.
     pub comment: Option<String>,
-    /// The report's targets that the window covers.
+    /// The targets in the report that this maintenance window applies to.
     pub targets: Vec<Name>,
     /// The downtime within the window, summed over `targets`.
     pub down_ms: u64,
@@ -87,7 +87,7 @@ impl<'w> Accountant<'w> {
         Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
     }
 
-    /// Adds the breakdown of a target's time within `periods` to `stats`.
+    /// Adds a target's up, down, excluded and unobserved time within `periods` to `stats`.
     pub fn with_time(
         &self,
         mut stats: ReportStats,
@@ -166,9 +166,9 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // If a site outage has no known cause but the agent was running, blame inconclusive
-            // results on the site's network. The agent itself attributed those failed probes to its
-            // network.
+            // If the agent was running during a site outage of unknown cause, attribute the
+            // inconclusive results to the site's network. They are inconclusive because the agent
+            // itself blamed its network for the failed probes.
             explanation(
                 UnobservedCause::Line,
                 unknown.clone().without(&stopped),
@@ -189,8 +189,8 @@ impl<'w> Accountant<'w> {
         explanations
     }
 
-    /// Returns how long the target's results take to go stale. This duration is used as the
-    /// tolerance when comparing the target's timeline with other timelines.
+    /// Returns the tolerance for comparing the timing of a target's results with other events, such
+    /// as a site outage. It equals the time that the target's results take to go stale.
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -293,8 +293,8 @@ impl<'w> Accountant<'w> {
         outages
     }
 
-    /// Returns the periods in which `agent` saw a target down although the target counted as up.
-    /// Excluded maintenance is left out.
+    /// Returns the periods in which `agent` saw a target as down while the target's overall state
+    /// was up. Maintenance periods that are excluded from reports don't count.
     fn partial_outages(&self, target: &TargetReport, agent: &Name) -> Vec<PartialOutage> {
         let label = &target.label;
         let failures = periods_in(&self.changes(label, Some(agent)), &[State::Down]);

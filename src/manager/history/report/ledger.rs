@@ -63,8 +63,8 @@ pub(super) enum TimeUse {
 pub(super) struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
-    /// If set, the explanation applies only while the target was in this state. If `None`, it
-    /// applies to both `State::Stale` and `State::Unknown`.
+    /// Restricts the explanation to times when the target was in this state. If `None`, it applies
+    /// in both states that count as unobserved: `State::Stale` and `State::Unknown`.
     pub state: Option<State>,
 }
 
@@ -96,8 +96,8 @@ impl TimeTotals {
 pub(super) struct Ledger(Vec<(Span, TimeUse)>);
 
 impl Ledger {
-    /// Classifies the time during which a target existed, based on the state changes in its
-    /// timeline.
+    /// Divides the time during which a target existed into uptime, downtime, excluded time and
+    /// unobserved time, based on the state changes in its timeline.
     pub fn new(
         existed: &Spans,
         excluded: &Spans,

@@ -1,13 +1,13 @@
-//! The `tcpmon-manager report` command: availability and latency of each target over a period. It
-//! reads only stored records, so no agent or manager needs to be running.
+//! The `tcpmon-manager report` command: availability and latency of each target over a time window.
+//! It reads only stored records, so no agent or manager needs to be running.
 //!
-//! A report covers the targets that existed during its window, each under the group that it had
-//! then.
+//! A report covers the targets that existed during its window. Each is listed under the group that
+//! it belonged to at the time.
 //!
-//! A target's probe statistics are summed over all its agents. Its period is the part of the window
-//! in which an agent was scheduled to probe it. Gaps without results in that period lower
-//! `observed` and affect nothing else. Outages come from the target's timeline, as they do in the
-//! live view.
+//! A target's probe statistics are summed over all its agents. Only the part of the window in which
+//! an agent was scheduled to probe the target counts. Gaps without results lower `observed`, the
+//! share of that time in which the target's state was known, and affect nothing else. Outages come
+//! from the target's timeline, as they do in the live view.
 //!
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
@@ -49,7 +49,8 @@ pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 pub struct ReportStats {
     pub counted: ProbeCounts,
     pub uptime: Uptime,
-    /// The time for which probing was scheduled.
+    /// The total time during which probing was scheduled, not counting maintenance that is excluded
+    /// from uptime.
     pub scheduled_ms: u64,
     /// How long the targets existed, split into up, down, excluded and unobserved time. All zero in
     /// per-agent statistics.
@@ -146,7 +147,8 @@ pub struct TargetReport {
     /// The group that the target last belonged to during the report's period.
     pub group: Option<Name>,
     pub tags: Vec<Name>,
-    /// Probe statistics summed over all agents, with the uptime of the target's combined timeline.
+    /// The statistics for the target as a whole. Probe statistics are summed over all agents, while
+    /// uptime is based on the target's overall state.
     pub all: ReportStats,
     /// Statistics per agent, sorted by name.
     pub agents: Vec<(Name, ReportStats)>,
@@ -258,9 +260,9 @@ impl Report {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
-            // Per-agent statistics don't track unobserved time, so their total would be too low.
-            // Make the total at least as long as the time for which the agent was scheduled to
-            // probe.
+            // Unobserved time counts as downtime, so add it to the denominator. Per-agent
+            // statistics don't track unobserved time, so use the time for which the agent was
+            // scheduled to probe as a lower bound.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
@@ -322,8 +324,8 @@ fn target_report(
     }
     let existed = past.existed(label, selection);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
-    // If the report ends now, include a target that was just added to the fleet file, even though
-    // no manager has loaded it yet.
+    // A target that is in the fleet file but that no manager has loaded yet counts as added just
+    // now. If the report ends now, include that target, even though it has no history.
     let is_new = target.added() == window.until;
     if existed.is_empty() && !is_migrated && !is_new {
         return None;
@@ -342,7 +344,8 @@ fn target_report(
             && (selection.has_agent(agent)
                 || catalogue.shows_agent(selection, target, agent, *window))
     });
-    // Older releases didn't record changes of tags, so the tags at the migration apply to earlier periods.
+    // Older releases didn't record changes to tags. If the report's period ends before the upgrade
+    // from such a release, use the tags that the target had at the time of the upgrade.
     let tagged_until = window.until.max(catalogue.started());
     let mut report = TargetReport {
         name: name.clone(),
@@ -430,8 +433,8 @@ fn add_to_groups(
     }
 }
 
-/// Adds a suffix to duplicate target names, which occur when a name has been reused. The target
-/// that has the name without a suffix in the catalogue keeps it unchanged.
+/// Adds a suffix such as `.former` to duplicate target names, which occur when a name has been
+/// reused. The target that held the name most recently keeps it unchanged.
 fn make_names_unique(targets: &mut [TargetReport]) {
     let keeping = targets.iter().filter(|target| target.name == target.label);
     let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();

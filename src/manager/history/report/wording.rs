@@ -23,7 +23,7 @@ const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// Starts when the first of the targets became unobserved, and ends when all of them were
+    /// The period from when the first of the targets became unobserved until all of them were
     /// observed again.
     pub span: Span,
     pub cause: UnobservedCause,

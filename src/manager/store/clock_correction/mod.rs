@@ -40,8 +40,8 @@ use crate::sys::files::{self, Stamp};
 
 /// Maximum number of [`ClockSetting`]s kept per agent. The oldest are dropped first.
 const CLOCK_SETS_MAX: usize = 4096;
-/// The placeholder `seq` for a boot whose time is known from a keepalive, but whose `clock` record
-/// has not arrived yet. This value is stored on disk.
+/// The placeholder `seq` of a `ClockSetting` that was measured from a keepalive, before the agent's
+/// `clock` record for the current boot of its host arrived. This value is stored on disk.
 const AWAITED: u64 = u64::MAX;
 /// The maximum assumed clock drift, as a divisor of the elapsed time: 3,000 means 1 ms every 3
 /// seconds. This limits how far a delayed keepalive can shift the estimated boot time.
@@ -75,7 +75,8 @@ pub struct Clocks {
 }
 
 impl Clocks {
-    /// Derives the offsets for the history of agent `id` from the evidence in `state`.
+    /// Derives the clock offsets for the records of agent `id` from the clock measurements saved in
+    /// `state`.
     pub fn new(state: &AgentState, id: Id) -> Clocks {
         let mut runs: BTreeMap<Epoch, Vec<Offset>> = BTreeMap::new();
         for (epoch, offset) in state.offsets() {
@@ -144,8 +145,8 @@ fn signed(ms: u64) -> i64 {
 }
 
 impl ClockSetting {
-    /// Returns when the agent's host booted, according to the manager's clock. Returns `None`
-    /// unless this entry's clock offset was measured from a keepalive.
+    /// Returns when the agent's host booted, according to the manager's clock. Returns `None` if
+    /// the agent's clock offset is unknown, or was estimated rather than measured from a keepalive.
     fn booted_ms(&self) -> Option<i64> {
         if self.is_estimate.is_some() {
             return None;
@@ -153,7 +154,8 @@ impl ClockSetting {
         Some(self.base_ms.saturating_sub(self.ahead_ms?))
     }
 
-    /// Returns the time of this entry's first record, given the host's boot time.
+    /// Returns the time, in Unix milliseconds, of the first record that was written under this
+    /// clock setting. `booted_ms` is when the agent's host booted.
     fn first_record_ms(&self, booted_ms: i64) -> Option<i64> {
         self.up_ms.map(|(first, _)| booted_ms.saturating_add(signed(first)))
     }
@@ -251,14 +253,15 @@ impl AgentState {
         shift_ms.min(signed(elapsed_ms) / MAX_DRIFT_DIVISOR)
     }
 
-    /// Checks, after a restart of the manager, whether the manager's clock was wrong before the
-    /// restart.
+    /// Checks whether the manager's clock was wrong before the manager restarted, by comparing
+    /// three estimates of when the agent's host booted:
+    /// - `previous_ms`, by the manager's clock before the restart
+    /// - `booted_ms`, by the manager's clock now
+    /// - `base_ms`, by the agent's clock
     ///
-    /// The boot time of the agent's host was `previous_ms` by the manager's clock before the
-    /// restart, and is `booted_ms` now. If they differ and `booted_ms` is closer to `base_ms`, the
-    /// boot time by the agent's own clock, then the manager's clock was wrong and the earlier clock
-    /// offsets are corrected. If they differ in any other way, or `previous_ms` is unknown, those
-    /// offsets are marked as final.
+    /// If the first two agree, nothing changes. If the manager's estimate has moved closer to the
+    /// agent's, the manager's clock was wrong, so the stored clock offsets are corrected.
+    /// Otherwise, or if `previous_ms` is unknown, the offsets are marked as final.
     fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
         match previous_ms {
             Some(previous_ms) if is_near(previous_ms, booted_ms) => {}
@@ -269,9 +272,11 @@ impl AgentState {
         }
     }
 
-    /// Stores the clock offset measured from a keepalive, if it is the first measurement since the
-    /// agent's host booted or if it implies a different boot time than the stored offset does. In
-    /// the second case, the new offset applies from record `next_seq` on.
+    /// Stores a clock offset that was measured from a keepalive, in two cases:
+    ///
+    /// - It is the first measurement since the agent's host booted.
+    /// - It implies a different boot time than the stored offset does. The new offset then applies
+    ///   from record `next_seq` on.
     fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
         match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
@@ -311,12 +316,13 @@ impl AgentState {
             .find_map(ClockSetting::booted_ms)
     }
 
-    /// Creates the `ClockSetting`s for a fork, unless it already has some. A fork is the new epoch
+    /// Creates the `ClockSetting` for a fork, unless it already has one. A fork is the new epoch
     /// that an agent starts after being restored from a snapshot.
     ///
-    /// The fork inherits the clock setting of the last record that it shares with its parent epoch,
-    /// because the restore has undone any later ones. The restore has also rewound the host's
-    /// uptime, so the boot time comes from the latest keepalive.
+    /// The fork copies the `ClockSetting` of the last record that it shares with its parent epoch,
+    /// because the restore has undone any later clock steps. The restore has also rewound the
+    /// host's uptime, which invalidates the old boot time. The clock offset is therefore recomputed
+    /// with the boot time from the latest keepalive.
     pub fn record_fork(&mut self, fork: &Fork) {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
@@ -341,8 +347,8 @@ impl AgentState {
         self.clock_sets.insert(last + 1, set);
     }
 
-    /// Updates what is known about the agent's clock from a received record. Returns `true` if the
-    /// record is a `clock` record.
+    /// Uses a received record to update what is known about the agent's clock. Returns `true` if it
+    /// is a `clock` record.
     pub fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
             Body::Clock { boot, up_ms } => {
@@ -378,9 +384,9 @@ impl AgentState {
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // Remove any clock setting that this same record added under another epoch, so that it
-        // doesn't shift that epoch's timestamps. A record can arrive under two epochs if the agent
-        // was restored from a snapshot while the manager's disk was failing.
+        // Remove any `ClockSetting` that was created from this same record under another epoch, so
+        // that it doesn't shift that epoch's timestamps. A record can arrive under two epochs if
+        // the agent was restored from a snapshot while the manager's disk was failing.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -470,9 +476,9 @@ impl AgentState {
         Some(BootTime { ms, is_estimate: false })
     }
 
-    /// Computes how far ahead the agent's clock was during one boot. The clock may have been set
-    /// several times, so there is one offset per entry in `boot`. If the boot time is unknown, the
-    /// latest known offset is used.
+    /// Computes how far the agent's clock was ahead of the manager's during one boot. The clock may
+    /// have been set several times, so there is one offset per entry in `boot`. If the boot time is
+    /// unknown, the latest known offset is used.
     fn offsets_in_boot(
         &self,
         boot: &[ClockSetting],
@@ -482,9 +488,9 @@ impl AgentState {
         let mut booted_ms = booted.map(|booted| booted.ms);
         let mut offsets = Vec::new();
         for set in boot {
-            // Use the boot time that was measured while this clock setting was in effect, if there
-            // is one. The apparent boot time can change within a boot, because each suspend moves
-            // it later.
+            // Prefer the boot time that was measured while this clock setting was in effect. One
+            // value may not fit the whole boot: it is computed as wall time minus uptime, so each
+            // suspend moves it later.
             booted_ms = set.booted_ms().or(booted_ms);
             let ahead_ms = ignore_small(match booted_ms {
                 Some(booted_ms) => set.base_ms.saturating_sub(booted_ms),

@@ -175,8 +175,8 @@ impl History {
         SegmentHeader { last, totals, ..SegmentHeader::new(self.agent, epoch, order) }
     }
 
-    /// Syncs `epoch` and returns its [`History::cursor`], which the agent may then treat as
-    /// acknowledged.
+    /// Syncs the records of `epoch` to disk and returns the last sequence number (see
+    /// [`History::cursor`]). The records up to that number can then be acknowledged to the agent.
     pub fn durable_cursor(&mut self, epoch: Epoch, trust: SyncTrust) -> Result<u64> {
         match &self.writer {
             Some(writer) if writer.durable.epoch == epoch => self.store()?,
@@ -325,7 +325,8 @@ impl History {
             return;
         };
         self.runs.record_end(&durable);
-        // Don't acknowledge an epoch for which the agent has sent no records.
+        // Acknowledge the epoch only if the agent has sent records for it. Otherwise, the writer
+        // has written only the manager's own markers for lost records.
         if self.has_received {
             self.durable.push((durable.epoch, durable.last));
         }
@@ -345,7 +346,8 @@ impl History {
         Ok(())
     }
 
-    /// Removes and returns the positions that can now be acknowledged.
+    /// Removes and returns the positions (epoch and sequence number) up to which records are safely
+    /// on disk, and can therefore be acknowledged to the agent.
     pub fn take_durable(&mut self) -> Vec<(Epoch, u64)> {
         self.record_durable();
         std::mem::take(&mut self.durable)
@@ -359,9 +361,11 @@ impl History {
         self.index.bytes()
     }
 
-    /// Returns the next segment to compact, together with the ranges of records at whose boundaries
-    /// the summaries must be split. Returns `None` once compacted segments make up half of the
+    /// Returns the next segment to compact, or `None` once compacted segments make up half of the
     /// history's size.
+    ///
+    /// Compaction merges records into summaries. The segment is returned with a list of record
+    /// ranges, and no summary may cross the start or end of any of them.
     pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
@@ -409,15 +413,16 @@ impl History {
         Ok(records)
     }
 
-    /// Returns the position at which the oldest segment of `epoch` ends.
+    /// Returns the journal position (last sequence number and record counts) at the end of the
+    /// oldest segment of `epoch`.
     fn end_of_oldest(&self, epoch: Epoch) -> Result<SegmentHeader> {
         let segments = self.index.epoch(epoch).map_or(&[][..], |known| &known.segments);
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));
         };
-        // Fall back to the start of the next segment if the oldest segment's file is gone.
-        // Otherwise, prefer the end recorded in that file: if a segment between the two was lost,
-        // the fallback would count its records as deleted rather than lost.
+        // If the oldest segment's file is gone, use the start of the next segment as its end. Don't
+        // do this when the file records its end: if a segment between the two was lost, that
+        // segment's records would be counted as deliberately deleted rather than lost.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

@@ -50,8 +50,9 @@ pub fn replay(
     replay_period(dir, clocks, period, |epoch, record| each(epoch, record.clone()))
 }
 
-/// Like [`replay`], but also skips the segments after `period`. The first of those segments is
-/// still read: if the period ends during a gap in the records, it shows when the gap ended.
+/// Like [`replay`], but also skips the segments after `period`, except for the first one. That
+/// segment is needed if the period ends during a gap in the records, because it shows when the gap
+/// ended.
 pub(crate) fn replay_period(
     dir: &Path,
     clocks: &Clocks,
@@ -96,8 +97,9 @@ pub fn read_ahead<'s>(
 #[derive(Default)]
 struct Batch {
     records: Vec<(Epoch, Record)>,
-    /// Each batch has its own copies of the target names. If both threads shared them, every update
-    /// of a name's reference count would evict the name from the other core's cache.
+    /// This batch's own copies of the target names. If the read-ahead thread and the consumer
+    /// shared the names, every update of a name's reference count would evict the name from the
+    /// other core's cache.
     names: NameInterner,
 }
 
@@ -298,9 +300,11 @@ pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
     Ok(walk(dir, &segments[from..], |_| {})?.next - 1)
 }
 
-/// Lists the agent name, id and directory of every current or former history, sorted by name.
+/// Returns the agent name, agent ID and directory of each stored history, including those of former
+/// agents.
 ///
-/// Machines that shared a name are ordered by the start of their latest segment.
+/// The list is sorted by name. If several machines have used the same name, their histories are
+/// ordered by the start time of their latest segment.
 pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
     let mut found = Vec::new();
     for id in run_log::agents(data)? {

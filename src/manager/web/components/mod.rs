@@ -37,7 +37,8 @@ pub const BARS: usize = Series::Hours.size().1;
 const HISTORY_PITCH: usize = 4;
 /// Distance between the bars of single probes, in pixels.
 const PROBE_PITCH: usize = 12;
-/// A history shorter than this would leave more than half of the hourly uptime bars empty.
+/// The minimum length of history for showing hourly uptime bars. With less, more than half of the
+/// bars would be empty, so individual probes are shown instead.
 const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
@@ -131,7 +132,7 @@ pub fn format_elapsed_coarse(duration: Duration) -> String {
     }
 }
 
-/// Formats the length of a window of `days` days, capped at the `age` of the history. For example:
+/// Formats a duration of `days` days, or the `age` of the history if that is shorter. For example:
 /// `30 days`, `5 h` or `4 min`.
 pub fn format_window(days: u64, age: Duration) -> String {
     let s = age.as_secs().min(days * 86_400);
@@ -250,8 +251,8 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
         x += width;
     }
 
-    // The style sheet's dash pattern only fits the spacing of hourly and daily bars, so override it
-    // when each bar is a single probe.
+    // The bars are drawn as the dashes of a line. The style sheet's dash pattern fits hourly and
+    // daily bars, so override it for single-probe bars, which are spaced differently.
     let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
     let mut content = String::new();
     for (style, data) in paths {
@@ -307,7 +308,7 @@ pub struct Table<'v> {
     pub view: &'v View,
     /// The period that one uptime bar represents.
     pub bar_unit: Series,
-    /// How far back the recorded history goes, for the row with the oldest data.
+    /// How far back the recorded history goes, for the table row with the oldest data.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
     pub has_silences: bool,
@@ -321,7 +322,8 @@ impl<'v> Table<'v> {
         Table { view, bar_unit, age, has_silences: false }
     }
 
-    /// Returns whether the recorded history is too short to be shown as one uptime bar per hour.
+    /// Returns whether the recorded history is so short that more than half of the hourly uptime
+    /// bars would be empty.
     pub fn has_short_history(&self) -> bool {
         self.age < SHORT_HISTORY
     }
@@ -398,8 +400,8 @@ impl<'v> Table<'v> {
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
         let strip = if self.has_short_history() {
-            // Show the probes of an agent that agrees with the target's overall state, if there is
-            // one, because they are the most representative.
+            // Prefer the probes of an agent that sees the target in the same state as its overall
+            // state, because they are the most representative.
             let rows = status.rows.iter().copied().chain(agent_row);
             let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
             probe_strip(row.map_or(&[], |row| &row.recent))

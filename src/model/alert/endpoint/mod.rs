@@ -136,7 +136,7 @@ impl<T: ServerUrl> UrlTemplate<T> {
         }
     }
 
-    /// Returns the endpoint, or `None` if it depends on the environment.
+    /// Returns the endpoint, or `None` if its URL needs an environment variable to be expanded.
     pub(crate) fn literal(&self) -> Option<Endpoint<T>> {
         self.resolve(&|_| None).ok()
     }
@@ -162,8 +162,9 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
-        // If the host or port contains variables, cut the URL off after the last one. Its value may
-        // contain a slash, which would make the text after it part of the path.
+        // If the host or port contains variables, cut the URL off after the last variable. That
+        // variable's value may contain a slash, in which case the text after it belongs to the
+        // path.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
         url[..end].to_string()
     }

@@ -34,8 +34,9 @@ struct Capability {
 
 const TRUSTED_CERT: &str = "trusted-cert";
 
-/// The capabilities of this release. Order matters: downgrades are applied from the last entry to
-/// the first, so the result of a downgrade may only depend on capabilities that are listed earlier.
+/// The capabilities of this release. If an agent lacks one, targets that need it are downgraded to
+/// work without it. Downgrades are applied from the last entry to the first, so a downgraded target
+/// may only need capabilities that are listed earlier.
 const CAPABILITIES: &[Capability] = &[
     Capability {
         word: TRUSTED_CERT,

@@ -63,9 +63,9 @@ impl FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// Returns the entry for the built-in agent when a target needs it but the fleet file doesn't
-    /// enable it. Heartbeats and targets with credentials need it unless other agents are named for
-    /// them.
+    /// Returns the entry that is added for the built-in agent when a target needs that agent but
+    /// the fleet file doesn't enable it. This can happen because heartbeats and targets with
+    /// credentials default to the built-in agent.
     pub(super) fn implied() -> FleetAgent {
         FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }

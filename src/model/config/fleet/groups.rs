@@ -59,8 +59,8 @@ pub struct Selection {
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
     /// If set, only these agents may be shown. This is used when the selection consists of groups
-    /// that have their own agents. An allowlist also hides agents that have been removed from the
-    /// fleet, which `excluded_agents` does not.
+    /// that have their own agents. `excluded_agents` is not enough in that case, because it doesn't
+    /// list agents that have been removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
     /// The patterns from which the selection was built, or an empty list if the whole fleet is
     /// selected. They are kept so that they can also be matched against historical data.
@@ -105,8 +105,8 @@ impl Selection {
         Spans::new(selected.map(|(span, _)| span).collect())
     }
 
-    /// Returns whether the target is selected. Targets that were removed with their data are never
-    /// selected.
+    /// Returns whether the target is selected. Targets whose data was hidden by
+    /// `remove --with-data` are never selected.
     pub fn has_target(&self, name: &Name) -> bool {
         let is_member = self.targets.as_ref().is_none_or(|targets| targets.contains(name));
         is_member && name.as_str() != FORGOTTEN
@@ -128,14 +128,15 @@ impl Selection {
                 && (is_target(&name) || self.excluded_agents.contains(&name));
             is_hidden.then_some("others")
         });
-        // Collapse consecutive redacted names into a single "others". Each `replace` merges pairs,
-        // so two calls handle up to four names in a row.
+        // Collapse consecutive redacted names into a single "others". Each `replace` halves the
+        // length of such a sequence, so two calls collapse up to four names.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
 
-/// An agent list that contains only the built-in agent. Heartbeats and targets with credentials use
-/// it by default, because they must not be sent to every agent.
+/// An agent list that contains only the built-in agent. This is the default for heartbeat checks,
+/// whose check-ins go to only one agent, and for targets with credentials, which must not be sent
+/// to every agent.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {

@@ -25,8 +25,8 @@ const HOST_TITLES: &str =
     " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
 const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
 const NAME_TITLES: &str = " name , nom , nombre , nome ";
-/// Common column names that don't identify a host, port or name. They are used only to detect a
-/// header row.
+/// Keywords in common column names other than those of the host, port and name columns. They are
+/// used only to detect a header row.
 const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
 /// Names of columns that describe the client side of a connection.
 const SOURCE_TITLES: &str = "source, src ,quelle,client";
@@ -45,7 +45,8 @@ const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "45
 /// an echo message.
 const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 
-/// The reason for skipping a row that has a host, but neither a port nor a mention of ping.
+/// The reason given for skipping an imported line that names a host, but has no port and doesn't
+/// mention ping.
 pub(crate) const NO_PORT: &str = "has no port";
 
 /// A potential target that was found in an imported list.
@@ -131,8 +132,8 @@ impl FromStr for FleetTarget {
     }
 }
 
-/// Returns the error message for a target in a fleet file that has a host but no port. The message
-/// suggests `ping://HOST`, because a bare host is not accepted as a ping target there.
+/// Returns the error message for a fleet file target that has a host but no port. The message
+/// suggests writing `ping://HOST`, because a fleet file doesn't treat a bare host as a ping target.
 fn suggest_ping(host: &str) -> String {
     format!("it {NO_PORT}; to ping it, write ping://{host}")
 }
@@ -701,7 +702,8 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         let label = words.join(" ").trim_end_matches(['=', ':']).to_string();
 
         if cell.title_matches(NAME_TITLES) {
-            // In a name column, accept even a number or an address as the name.
+            // In a name column, even a number counts as a name. So does an address, if the cell
+            // contains nothing else.
             if !label.is_empty() {
                 names.push(label);
             } else if !cell.text.is_empty() {

@@ -223,7 +223,8 @@ fn protect_password(word: &str) -> Option<String> {
     const SEPARATORS: [char; 3] = [',', ';', '|'];
     let url = split_user_info(word)?;
     let (user, password) = url.user_info.split_once(':')?;
-    // Don't mistake a port for a password in a row such as `https://host:8443,admin@example.org`.
+    // In a CSV line such as `https://host:8443,admin@example.org`, the text before the `@` looks
+    // like `user:password`. Don't treat it as a password if it starts with a port number.
     let is_port = password.split(SEPARATORS).next()?.trim_matches('"').parse::<u16>().is_ok();
     if user.contains(SEPARATORS) || is_port {
         return None;

@@ -120,8 +120,8 @@ impl Entry for FleetTarget {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.kind.is_heartbeat() {
-            // Skip the remaining validation for a heartbeat, because it only concerns keys that a
-            // heartbeat can't have. Any such keys have already been reported as unknown.
+            // Skip the remaining checks, which only apply to keys that a heartbeat can't have. Any
+            // such keys have already been reported as unknown.
             return;
         }
         check_port(&self.address, self.family, self.want, object);

@@ -228,8 +228,8 @@ pub(super) fn http_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     }
 }
 
-/// Replaces a target's HTTP check with the script that earlier releases used, which does not follow
-/// redirects. Returns `None` if that script can't express the check.
+/// Converts a target's HTTP check to the script that earlier releases used for such checks. That
+/// script does not follow redirects. Returns `None` if it can't express the check.
 pub(super) fn to_script_target(target: &Target) -> Option<Target> {
     let CheckKind::Http(check) = &target.kind else { return None };
     let expressible = HttpCheck {

@@ -32,8 +32,8 @@ const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// How far in the past a resolved alert's `endsAt` is set, to allow for clock skew. Alertmanager
 /// does not resolve an alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
-/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. This is twice the
-/// interval at which a watchdog alert is resent, so it expires after two missed reminders.
+/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. The period is twice the
+/// interval at which a watchdog alert is resent, so the alert expires after two missed reminders.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
 
 const JSON: &str = "application/json";

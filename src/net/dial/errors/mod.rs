@@ -107,7 +107,7 @@ impl ErrorClass {
         Inconclusive
     }
 
-    /// Returns the failure kind that is recorded for this class.
+    /// Returns the failure kind that a probe result records for this class of error.
     pub(super) fn failure_kind(self) -> FailureKind {
         match self {
             Refused => FailureKind::Refused,

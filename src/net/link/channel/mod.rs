@@ -76,7 +76,8 @@ impl Channel {
 /// The receiving half of a [`Channel`].
 pub struct ChannelReader {
     lines: LineReader<TimedStream>,
-    /// `None` if the connection is not encrypted.
+    /// The cipher state for decrypting incoming lines, or `None` if the connection is not
+    /// encrypted.
     opener: Option<CipherState>,
     plain: Vec<u8>,
     /// Whether the stream has ended in an orderly way, as opposed to a reset or a timeout.

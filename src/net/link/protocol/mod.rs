@@ -47,7 +47,8 @@ const UP_MS_MAX: u64 = Wall::LAST.0;
 pub const PROBLEMS_MAX: usize = crate::model::config::PROBLEMS_MAX + 1;
 /// Maximum number of target states in one `now` message, so that it fits in a line.
 pub const NOW_TARGETS_MAX: usize = 50;
-/// Maximum number of targets in [`Status::stale`], so that a status fits in one line.
+/// Maximum number of targets in [`Status::stale`]. This keeps a status message within the
+/// protocol's line length limit.
 pub(crate) const STALE_TARGETS_MAX: usize = 50;
 
 /// Time limit for the handshake, in seconds.
@@ -85,7 +86,8 @@ pub struct Hello {
     /// The sender's persistent ID, derived from a secret in its data directory.
     pub id: Id,
     pub name: Name,
-    /// A random per-process value that distinguishes two processes with the same ID.
+    /// A random value that is unique to the sender's process. It distinguishes two processes that
+    /// announce the same `id`.
     pub instance: Id,
     /// The sender's wall-clock time.
     pub at: Wall,
@@ -135,8 +137,9 @@ object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 pub struct Cursor {
     pub epoch: Epoch,
     pub seq: u64,
-    /// The sequence number of the record that the checksum `c` belongs to. The agent compares `c`
-    /// with the checksum of its own copy to detect whether it was rolled back to a snapshot.
+    /// The sequence number of the record whose checksum is `c`. The agent compares `c` with the
+    /// checksum of its own copy of that record. A mismatch shows that the agent's host was restored
+    /// from a snapshot.
     pub record: Option<u64>,
     /// The checksum of `record`, or `None` if the manager no longer has the record because it was
     /// dropped or summarised.
@@ -162,7 +165,8 @@ pub struct Status {
     /// The entries of `epochs` that branched off from an earlier epoch when the host was restored
     /// from a snapshot.
     pub forks: Vec<Fork>,
-    /// A record whose checksum the agent requests from the manager.
+    /// A record whose checksum the agent requests from the manager. The agent compares it with its
+    /// own to find where their records diverge after a snapshot restore.
     pub compare: Option<Cursor>,
     pub revision: Option<Revision>,
     /// The error that currently prevents the agent from writing to disk, if any.

@@ -105,8 +105,8 @@ pub struct CachedName {
     finished_at: Option<Mono>,
     /// When the lookup that is queued or running was requested.
     pending_since: Option<Mono>,
-    /// When the first lookup since the last answer from a name server was requested. Any answer
-    /// resets this to `None`.
+    /// When the current series of unanswered lookups began. Any answer from a name server resets
+    /// this to `None`.
     unanswered_since: Option<Mono>,
     /// The addresses that have accepted connections, most recent first.
     preferred: Vec<SocketAddr>,
@@ -198,13 +198,15 @@ impl CachedName {
         self.unanswered_since = None;
     }
 
-    /// Returns the cached addresses, preferred ones first. `since` is when the caller began to wait
-    /// for the lookup, and determines whether a cached "no such name" answer is still valid.
+    /// Returns the cached addresses, preferred ones first.
+    ///
+    /// `since` is when the caller began to wait for the lookup. A "no such name" answer that
+    /// arrived before then is valid only if it is recent and the name server has given it twice.
     ///
     /// # Errors
     ///
-    /// Fails if there are no addresses: with [`FailureKind::Dns`] if there is a valid "no such
-    /// name" answer, and otherwise with [`FailureKind::Local`].
+    /// Fails if there are no addresses. The error is [`FailureKind::Dns`] if there is a valid "no
+    /// such name" answer, and [`FailureKind::Local`] otherwise.
     pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (FailureKind, String)> {
         match &self.answer {
             Some((DnsAnswer::Addrs(ips), _)) => {

@@ -8,7 +8,8 @@
 
 use std::collections::{HashMap, VecDeque};
 
-/// A set of lookups that are likely to hang together.
+/// A group of lookups that are likely to hang at the same time: either those under one parent
+/// domain, or those of all names whose previous lookup failed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Group {
     Domain(Box<str>),

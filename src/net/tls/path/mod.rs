@@ -20,8 +20,8 @@ const ISSUER_LEN_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Chain<'a>(Vec<X509<'a>>);
 
-/// The result of searching for a path from a server's certificate to a trusted CA. The certificates
-/// in the path that the server sent are all valid between `from` and `until`.
+/// The result of searching for a path from a server's certificate to a trusted CA. `from` and
+/// `until` bound the period in which all of the path's server-supplied certificates are valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CertPath {
     pub from: Wall,

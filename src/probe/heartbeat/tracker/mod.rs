@@ -25,8 +25,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// How far the wall clock must shift before the saved start time of the heartbeat's period is
-/// corrected to match.
+/// How far the wall clock must shift before the saved state is corrected to match. The value that
+/// is corrected is the time at which the wait for the job's next check-in began.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -63,9 +63,11 @@ words! {
     /// How overdue the job's next check-in is, if at all.
     pub enum Phase {
         Early = "early",
-        /// The check-in is overdue, and this process was listening when it became due.
+        /// The check-in is overdue, but the grace time has not run out yet. This process was
+        /// listening when the check-in became due.
         Late = "late",
-        /// The check-in is overdue, but this process was not listening when it became due.
+        /// The check-in is overdue, but the job is not blamed, because this process was not
+        /// listening when the check-in became due.
         Excused = "excused",
         Missed = "missed",
     }
@@ -205,8 +207,9 @@ impl Tracker {
     fn age(&self, now: Moment) -> Duration {
         let steady_age = now.steady.since(self.steady_since);
         if self.is_restored {
-            // Also use the monotonic clock, so that the deadline still arrives if the wall clock
-            // has been set back.
+            // The wait began before the agent restarted, so only the wall clock covers all of it.
+            // Use the monotonic clock as a lower bound, so that the deadline still arrives if the
+            // wall clock has been set back.
             steady_age.max(now.wall.since(self.state.since))
         } else {
             steady_age

@@ -130,8 +130,9 @@ impl<'a> Navigation<'a> {
         if is_same_host(host, &own.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
             return url.address.clone();
         }
-        // A server behind a load balancer redirects to the site's public port rather than its own.
-        // If the URL has the scheme's default port, connect to the target's port instead.
+        // Behind a load balancer, a server's redirects use the site's public port, which may not be
+        // the port that the server listens on. So if the URL keeps the original scheme and has its
+        // default port, connect to the target's configured port instead.
         if url.is_secure == self.start.is_secure && url.has_default_port() {
             return own.clone();
         }
@@ -222,9 +223,10 @@ impl<'a> Navigation<'a> {
         patterns.iter().any(|pattern| pattern.matches(status))
     }
 
-    /// Returns whether `status` is a redirect that the check would follow. A redirect is not
-    /// followed if its status is among the check's expected statuses, or if all of the expected
-    /// statuses are redirects.
+    /// Returns whether `status` is a redirect that the check would follow.
+    ///
+    /// The check doesn't follow a redirect if its settings list `status` as expected, or list only
+    /// redirect statuses. In both cases, the redirect itself is the response to be tested.
     pub(super) fn may_follow(&self, status: u16) -> bool {
         let listed = &self.check.status;
         let expects_redirect = !listed.is_empty()
@@ -288,8 +290,9 @@ impl<'a> Navigation<'a> {
         SentRequest { url, is_rewritten: self.is_rewritten, cookies }
     }
 
-    /// Returns the check's result for a redirect that the settings don't allow it to follow. A
-    /// strict check fails; any other check passes with a note.
+    /// Returns the check's result for a redirect that it isn't allowed to follow. The check fails
+    /// if it is strict, meaning that it expects a particular status, examines the body or sends
+    /// credentials. Otherwise it passes with a note.
     fn refuse(&self, status: u16, destination: &str, obstacle: Obstacle) -> Verdict {
         let text = describe_unfollowed(destination, obstacle);
         if self.check.is_strict() {

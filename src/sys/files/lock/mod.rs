@@ -154,8 +154,9 @@ mod system {
     /// A lock on a directory, which is released when dropped.
     pub type DirLock = File;
 
-    /// Returns whether `held` still locks the directory that `dir` currently refers to. This is
-    /// always true on Windows, where a disk that is in use cannot be unmounted.
+    /// Returns whether `held` still locks the directory at the path `dir`. It may not, for example
+    /// if the disk has been unmounted. This is always true on Windows, where a disk that is in use
+    /// cannot be unmounted.
     pub fn still_locks(held: &DirLock, dir: &Path) -> bool {
         #[cfg(unix)]
         {

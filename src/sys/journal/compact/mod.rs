@@ -5,14 +5,15 @@
 //! details. Consecutive plain results become one summary line that covers their sequence numbers,
 //! so no other record is renumbered.
 //!
-//! Statistics are collected over windows of up to half an hour. Only the first summary lines of a
-//! window hold the statistics, and the later ones just cover sequence numbers. A failure that
-//! splits a summary line in two therefore takes little extra space.
+//! Statistics are collected over windows of up to half an hour. A window can have many summary
+//! lines, because every preserved record, such as a failure, interrupts the current line. To save
+//! space, only the first lines of a window hold its statistics. The later ones just cover sequence
+//! numbers.
 //!
-//! The statistics describe series of results, each for one target. Only the first and last result
-//! of a series keep their exact times, and readers assume that the rest were evenly spaced. A new
-//! series is therefore started after a pause in probing. One is also started after two consecutive
-//! failures, to preserve the time at which the outage ended.
+//! Each set of statistics describes a series of results for one target. Only the first and last
+//! result of a series keep their exact times, and readers assume that the rest were evenly spaced.
+//! A new series is therefore started after a pause in probing. One is also started after two
+//! consecutive failures, to preserve the time at which the outage ended.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -43,8 +44,8 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 ///
 /// Each entry in a summary covers a series of successful probes of one target. Starting a new entry
 /// after an isolated failure preserves the time of recovery, but takes more space. `singles` limits
-/// how often this is done per target and time window. It must be less than 16, the number of
-/// entries that readers can keep in order.
+/// how often this is done per target in each half hour. It must be less than 16, because the
+/// manager buffers only 16 entries per target when it puts the results back in chronological order.
 pub fn compact(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Option<String> {
     let text = summarised(segment, in_flight, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
@@ -172,8 +173,10 @@ impl<'u> Compactor<'u> {
     }
 
     /// Tracks whether a target is failing. A failure ends the target's current series of successes,
-    /// so that the next success starts a new summary entry. Once `singles` series have been ended
-    /// in this window, it takes two failures in a row to end another.
+    /// so that the next success starts a new summary entry.
+    ///
+    /// To save space, an isolated failure does this only until the target has had `self.singles`
+    /// series ended in the current time window. After that, it takes two failures in a row.
     fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
@@ -234,9 +237,9 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // Write one summary line per batch of statistics, taking its sequence number
-                    // from the span of results being replaced. The numbers can't run out, because
-                    // there are no more batches than results.
+                    // Write one summary line per batch of statistics. Each line uses up a sequence
+                    // number from the results that it replaces. There are always enough numbers,
+                    // because there are no more batches than results.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;

@@ -182,9 +182,9 @@ impl Link {
         current: Option<Revision>,
     ) {
         let mut inner = lock(&self.inner);
-        // Check whether the agent rejected the configuration only because its revision number was
-        // already taken. This happens if this manager sent another configuration just before
-        // restarting, and that one reached the agent late.
+        // Check whether the agent rejected the configuration only because it already has one from
+        // this manager with the same or a higher revision number. This happens if this manager sent
+        // a configuration just before restarting, and it reached the agent late.
         let was_overtaken = current.as_ref().is_some_and(|current| {
             current.owner == self.manager.identity.id
                 && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)

@@ -224,8 +224,8 @@ impl Intake {
     }
 
     /// Schedules the next fsync. It is due after the `--flush` interval, or sooner if many records
-    /// are waiting. While the agent delivers a backlog, fsyncs run as often as possible, aiming to
-    /// spend at most a fifth of the time on them.
+    /// are waiting. While the agent delivers a backlog, fsyncs are more frequent, but are spaced
+    /// out so that they normally take at most a fifth of the time.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let delay = match (inner.shown.to_fetch, self.unsynced) {
@@ -283,9 +283,10 @@ impl Intake {
             }
             is_first
         });
-        // Never mark records of the agent's current run as lost once the agent has been told where
-        // to resume sending. The agent wouldn't learn that their sequence numbers are now taken,
-        // and would use them for new records.
+        // Once the agent has been told where to resume sending its current run, never mark that
+        // run's records as lost. Doing so would write a gap record that takes up their sequence
+        // numbers. The agent wouldn't learn of the gap, and would reuse those numbers for new
+        // records.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
@@ -344,9 +345,9 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // Resend our configuration if the agent rejected it, because the cause may be gone. Also
-        // resend it if another manager has replaced it with its own: the agent will reject ours,
-        // and the rejection names the other manager.
+        // When the agent's active configuration changes, resend ours in two cases. If the agent
+        // rejected ours earlier, it may accept it now. If another manager has replaced ours, we
+        // expect a rejection, but that rejection tells us the other manager's name.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);

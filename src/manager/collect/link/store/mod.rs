@@ -23,7 +23,7 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::SyncJob;
 
-/// Interval and size of the test writes that detect when a failed disk has recovered.
+/// How often to attempt a test write after a disk failure, to detect when the disk has recovered.
 const TEST_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const TEST_WRITE_BYTES: usize = 64 * 1024;
 

@@ -71,8 +71,9 @@ impl Store {
     /// last record that the manager has stored.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
         let announced = self.link.announced_epochs();
-        // Mark the disk as untrusted now, and clear the flag only after the resume positions have
-        // been read successfully.
+        // Set `distrusts_disk` in advance, so that it stays set if reading the resume positions
+        // fails. While it is set, a successful fsync doesn't prove that earlier records reached the
+        // disk.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
         let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
@@ -100,9 +101,10 @@ impl Store {
 
 /// Returns the position from which the agent should resume sending the records in `range`.
 ///
-/// The cursor also names a record that lets the agent detect whether it was restored from a
-/// snapshot. If the agent no longer has a record that it once reported, the cursor names that one.
-/// Otherwise it names a record that both sides have, and includes its checksum.
+/// The cursor's `record` field lets the agent detect whether it was restored from a snapshot. If
+/// the agent once reported a later record than either side has now, the field holds that record's
+/// sequence number. Otherwise it identifies a record that both sides should have, and the cursor
+/// includes the manager's checksum of it.
 fn resume_cursor(
     history: &mut History,
     range: &EpochRange,

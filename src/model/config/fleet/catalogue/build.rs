@@ -71,9 +71,11 @@ impl Catalogue {
         catalogue
     }
 
-    /// Applies one entry from the log of fleet changes. `at` is the time of the change. New
-    /// defaults, groups, agents and maintenance windows take effect at `from`. It equals `at`,
-    /// except that the first edit is backdated to the beginning of time.
+    /// Applies one entry from the log of fleet changes.
+    ///
+    /// `at` is the time of the change, and `from` is when any new defaults, groups, agents and
+    /// maintenance windows take effect. The two are equal except for the fleet's first edit, whose
+    /// `from` is the beginning of time.
     fn apply(&mut self, entry: &Entry, at: Wall, from: Wall) {
         match &entry.change {
             Change::Started => self.started = self.started.or(Some(at)),
@@ -268,7 +270,8 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     dates
 }
 
-/// The properties of a target that, together with the fleet's defaults, determine its rules.
+/// The properties of a target that, together with the fleet's defaults, determine the rules for
+/// turning its results into a state.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct OwnSettings {
     settings: Settings,
@@ -302,8 +305,9 @@ impl<'c> RulesCache<'c> {
         RulesCache { defaults, by_settings: HashMap::new(), interned: HashMap::new() }
     }
 
-    /// Returns the rules that a target with the fixed settings `own` has under each version of the
-    /// fleet's defaults, along with the time at which that version took effect.
+    /// Returns the history of the rules for a target whose own settings are always `own`. There is
+    /// one entry for each version of the fleet's defaults, with the time at which that version took
+    /// effect.
     fn dated(&mut self, own: OwnSettings) -> &Dated<Arc<Rules>> {
         self.by_settings.entry(own).or_insert_with(|| {
             let mut dated = Vec::new();

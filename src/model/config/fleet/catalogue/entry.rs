@@ -18,8 +18,9 @@ use crate::model::{DownWhen, Name, Wall, Want, micros};
 pub struct TargetId(u64);
 
 impl TargetId {
-    /// Derives the ID of a target from its first name and the timestamp of the edit that added it.
-    /// A counter would reuse IDs for other targets if the catalogue were lost.
+    /// Derives a target's ID from its original name and the timestamp of the edit that added it. A
+    /// counter is not used because it would restart if the catalogue were lost, and would then give
+    /// old IDs to different targets.
     pub(super) fn derive(name: &Name, stamp: Wall) -> TargetId {
         let hash = sha256(format!("{} {name}", stamp.0).as_bytes());
         TargetId(u64::from_be_bytes(std::array::from_fn(|index| hash[index])))
@@ -83,11 +84,12 @@ pub(super) enum Change {
     ForgottenTarget(TargetId),
     /// All data recorded so far for targets in this group was hidden by `remove --with-data`.
     ForgottenGroup(Name),
-    /// `remove --with-data` hid the name of an agent, group or receiver.
+    /// An agent, group or receiver was removed with `remove --with-data`, so its name must be
+    /// redacted from earlier messages.
     ForgottenName(Name),
 }
 
-/// What the catalogue records about an agent.
+/// The settings of an agent that the catalogue records while the agent is a member of the fleet.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Membership {
     pub anchors: Vec<TargetId>,
@@ -108,7 +110,8 @@ pub(super) struct TargetState {
 /// allocation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Traits {
-    /// The group as it was written in the fleet file.
+    /// The target's group, as named in the fleet file at the time. A later rename of the group
+    /// doesn't change this field.
     pub group: Option<Name>,
     /// The agents assigned to this target. If `None`, it uses its group's agents, or all agents if
     /// the group has none.
@@ -130,7 +133,8 @@ pub(super) struct Traits {
 #[derive(Default)]
 pub(super) struct TraitsInterner {
     known: HashSet<Arc<Traits>>,
-    /// The traits that have been parsed so far, keyed by their JSON text.
+    /// The sets of target properties (group, agents, tags and so on) that have been parsed so far,
+    /// keyed by their JSON text.
     by_text: HashMap<Box<str>, Arc<Traits>>,
 }
 
@@ -160,8 +164,9 @@ impl Entry {
 
     /// Parses one line of the catalogue file.
     ///
-    /// Most lines describe a target, and end with the same traits as an earlier line. Only the start
-    /// of such a line is parsed, which is several times as fast.
+    /// Most lines describe a target, and end with the same properties (`Traits`: group, agents,
+    /// settings and so on) as an earlier line. Those are reused and only the start of the line is
+    /// parsed, which is several times faster.
     pub fn parse(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
         let Some(target) = TargetLine::split(line) else {
             return Entry::parse_json(line, interner);
@@ -186,13 +191,15 @@ impl Entry {
     }
 }
 
-/// A target's entry, parsed up to its traits.
+/// A partly parsed catalogue line that describes a target. The target's `Traits` (group, agents,
+/// settings and so on) are left as JSON text.
 struct TargetLine<'l> {
     stamp: Wall,
     id: TargetId,
     name: Name,
     address: HostPort,
-    /// The rest of the line.
+    /// The rest of the line, unparsed. It holds the properties that many targets share, such as the
+    /// group and the agents.
     traits: &'l str,
 }
 

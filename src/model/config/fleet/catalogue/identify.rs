@@ -32,8 +32,9 @@ pub(super) struct Identities<'c> {
     pub known: Vec<Option<&'c CatalogueTarget>>,
     /// The IDs of the catalogue's targets that have already been matched.
     pub taken: HashSet<TargetId>,
-    /// Pairs of an old target and a newer one whose histories must be merged, because the user
-    /// declared the rename (with a `was` key) only in a later edit.
+    /// Pairs of an old target and a newer one that turned out to be the same target, so their
+    /// histories must be merged. This happens when the user renames a target in one edit, but
+    /// declares the rename (with a `was` key) only in a later one.
     pub merges: Vec<(TargetId, TargetId)>,
 }
 
@@ -78,16 +79,17 @@ impl Catalogue {
         identities
     }
 
-    /// Returns the renames that this edit of the fleet declares with new `was` keys, as a map from
-    /// target index to previous name.
+    /// Returns the renames that this edit of the fleet declares, as a map from target index to
+    /// previous name. A rename is declared by adding a `was` key with the previous name to a
+    /// target.
     fn new_declarations<'f>(
         &self,
         fleet: &'f Fleet,
         names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
-        // Collect the `was` values (previous names) of targets whose current names are no longer in
-        // the fleet. These values are not new declarations: a target that is renamed a second time
-        // may still carry the `was` from its first rename.
+        // A target that is renamed a second time may still carry the `was` key (previous name) from
+        // its first rename, which must not be mistaken for a new rename. To detect this, collect
+        // the `was` values of the targets whose names disappear in this edit.
         let leaving =
             self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
         let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
@@ -98,9 +100,9 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // When two targets that swapped names swap them back, each one's `was` key (its
-            // previous name) is the same as after the first swap. Detect this case by comparing
-            // what the targets probe.
+            // If two targets swap names and later swap them back, the `was` key (previous name)
+            // under each name stays the same, so the second swap doesn't look like a new rename.
+            // Detect it by comparing what the targets probe.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -189,7 +191,9 @@ impl Catalogue {
         })
     }
 
-    /// Returns the most recently removed target with the same name, address, group and first agent.
+    /// Returns the most recently removed target that `target` may be restoring. It must have had
+    /// the same name, address and group, and its list of agents must have started with the same
+    /// agent.
     fn readded(&self, target: &FleetTarget) -> Option<&CatalogueTarget> {
         let removed = self.removed_named(&target.name);
         removed.filter(|known| self.is_readded(known, target)).max_by_key(|known| known.removed())
@@ -258,8 +262,9 @@ fn declared_name(known: &CatalogueTarget) -> Option<&Name> {
 pub(super) struct GroupChange<'a> {
     pub from: &'a Name,
     pub to: Option<&'a Name>,
-    /// Whether the target kept its address and at least one of its agents. If the agents are
-    /// unknown, only the address is compared.
+    /// Whether the target appears to be at the same site as before the edit, meaning that it kept
+    /// its address and at least one of its agents. If the agents are unknown, only the address is
+    /// compared.
     pub is_at_same_site: bool,
 }
 

@@ -1,16 +1,16 @@
 //! Finds the target that each record of an agent belongs to.
 //!
-//! A result contains only its target's name. The address comes from the agent's latest `began`
+//! A result identifies its target only by name. The address comes from the agent's latest `began`
 //! record for that name. An *assignment* is a period in which a target with that name and address
-//! was assigned to the agent. Timestamps are only used to choose between assignments, because
-//! clocks can jump and an offline agent can miss edits:
+//! was assigned to the agent. Timestamps are unreliable, because clocks can jump and an offline
+//! agent can miss edits. They are therefore used only to choose between assignments:
 //!
-//! 1. If an assignment includes the result's time, that assignment is used.
-//! 2. Otherwise the previous assignment is used, if its target is still assigned to the agent. In
-//!    this case the agent had not yet received the target's new name or address.
-//! 3. Otherwise the next assignment is used, unless the agent merely kept probing a target that was
-//!    no longer assigned to it. Results can precede their assignment on a standby manager, and
-//!    after a restore.
+//! - If an assignment includes the result's time, that assignment is used.
+//! - Otherwise the previous assignment is used, if its target is still assigned to the agent. In
+//!   this case the agent had not yet received the target's new name or address.
+//! - Otherwise the next assignment is used, unless the agent merely kept probing a target that was
+//!   no longer assigned to it. Results can precede their assignment on a standby manager, and after
+//!   a restore.
 //!
 //! Older releases did not record assignments, so their targets count as assigned to every agent.
 
@@ -25,9 +25,9 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Epoch, Name, Wall};
 
-/// How long an offline agent is assumed to keep probing a target after the target's name has been
-/// reused for a new one. During this time, the name in a record is ambiguous, so the address is
-/// needed to tell the two targets apart.
+/// How long an offline agent is assumed to keep probing an old target after its name has been
+/// reused for a new one. During this time, the name in a record could refer to either target, so
+/// the address is needed to tell them apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The names that one machine has had in the fleet, each with the period in which it applied.
@@ -46,8 +46,8 @@ impl AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
         for (reconnected, name) in former {
-            // The old name ends when it is removed from the fleet, even if the agent takes longer
-            // to reconnect under its new name.
+            // Stop using the old name at the time when it was removed from the fleet, even if the
+            // agent reconnected under its new name only later.
             let presence = catalogue
                 .presence(&name)
                 .map(|(span, _)| span)
@@ -112,9 +112,11 @@ type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 struct Slot {
     name: Name,
     probing: Probing,
-    /// Whether `probing` may be outdated because some of the agent's later records were lost.
+    /// Whether `probing` may be outdated. This is set when there is a gap in the records, because a
+    /// missing record may have started or ended the probing of this target.
     is_doubtful: bool,
-    /// The lookup result for records that are older than every entry in `later`.
+    /// The lookup result for records from before the first entry in `later`, or for all records if
+    /// `later` is empty.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -137,17 +139,17 @@ pub(crate) struct Matcher {
     agent: AgentNames,
     slots: Vec<Slot>,
     slot_indexes: ByName<usize>,
-    /// The index in `slots` of the latest record's target. It is cached so that the target's name
-    /// is looked up only once.
+    /// The index in `slots` of the latest record's target. It is cached to avoid repeated lookups
+    /// of the same name in `slot_indexes`.
     latest_slot: usize,
     /// The agent run (`Epoch`) and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// If the latest record is a `began` record, this holds the record's time and the target's
-    /// previous cache entry. That entry is still needed to match summarised results from before
-    /// that time.
+    /// If the latest record is a `began` record (the start of probing a target), this holds its
+    /// time and the cache entry that it replaced. The old entry is still needed to find the target
+    /// of summarised results from before that time.
     replaced: Option<(Wall, Slot)>,
-    /// Whether the latest record is a summary. Summaries need special handling, because one can
-    /// include a target's results even though the target's `began` record comes later in the
+    /// Whether the latest record is a summary. A summary covers a period of time, so it can include
+    /// results for a target whose `began` record (written when probing starts) comes later in the
     /// journal.
     is_in_summary: bool,
 }
@@ -196,10 +198,11 @@ impl Matcher {
 
     /// Processes the next record. `at` is the record's time on the manager's clock.
     ///
-    /// A target's address comes from its `began` record, which the caller may have missed by
-    /// starting to read later. If the address is needed to tell which target is meant, `recall` is
-    /// called to find that record. Otherwise, the address is taken from the target's configuration
-    /// at around `at`.
+    /// A target's address is normally taken from the `began` record that the agent wrote when it
+    /// started probing the target. The caller may have started reading after that record. In that
+    /// case, `recall` is called to find it, but only if the address is needed to tell which target
+    /// is meant. If it isn't needed, the address is taken from the target's configuration at around
+    /// `at`.
     pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
         if !self.continues(epoch, record) {
             for slot in &mut self.slots {
@@ -380,8 +383,9 @@ impl<'m> Assignments<'m> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
-    /// Returns whether a result at time `at` might belong to an assignment other than `nearest`. If
-    /// so, the caller needs the probed address to tell which one.
+    /// Returns whether a result at time `at` might belong to another of the periods in which a
+    /// target with this name was assigned to the agent, rather than to `nearest`. If so, the caller
+    /// needs the probed address to tell them apart.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };

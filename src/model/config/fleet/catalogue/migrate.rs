@@ -129,8 +129,8 @@ fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Chang
 struct FleetState<'f> {
     fleet: &'f Fleet,
     defaults: Settings,
-    /// The targets, in the order in which they were encountered. A target's state is `None` if it
-    /// had not been added yet.
+    /// The targets, in the order in which the migration found them. A target's state is `None` if
+    /// the target did not exist yet at this point in the fleet's history.
     targets: Vec<(TargetId, Option<TargetState>)>,
     /// Maps each target name to its index in `targets`.
     holders: HashMap<Name, usize>,

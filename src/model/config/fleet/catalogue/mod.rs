@@ -56,9 +56,10 @@ pub struct Catalogue {
     /// The time since which the catalogue has recorded which agents probe each target. Earlier
     /// entries were migrated from an older release.
     started: Option<Wall>,
-    /// The range of system clock readings for which the times computed for the entries are valid.
-    /// These times depend on which entries appear to be in the future, so they must be recomputed
-    /// when the clock leaves this range.
+    /// The range of system clock readings in which the entries' effective times remain valid. An
+    /// entry that is dated in the future, because the clock was set back, is given an earlier
+    /// effective time. The times must therefore be recomputed whenever the clock crosses an entry's
+    /// date.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
@@ -195,9 +196,9 @@ impl Catalogue {
         versions.filter(move |(_, version)| version.state.name == *name)
     }
 
-    /// Returns the current unique name of the target that was called `name` at `stamp`. Returns
-    /// [`FORGOTTEN`] if that target was removed with its data, and `name` if there was no such
-    /// target.
+    /// Returns the current unique name of the target that was called `name` at time `stamp`.
+    /// Returns [`FORGOTTEN`] if that target was removed with `remove --with-data`, and `name`
+    /// unchanged if there was no such target.
     pub(crate) fn current_name(&self, name: &Name, stamp: Wall) -> Name {
         match self.holder(name, stamp) {
             Some(target) if target.latest().is_forgotten => build::forgotten_label(),
@@ -285,7 +286,8 @@ impl Catalogue {
         self.assigned_since(target, agent, Wall(0))
     }
 
-    /// Like [`Catalogue::assigned`], but saves work by possibly omitting the time before `since`.
+    /// Like [`Catalogue::assigned`], but faster, because periods that ended before `since` may be
+    /// omitted.
     pub(crate) fn assigned_since(
         &self,
         target: &CatalogueTarget,

@@ -118,7 +118,8 @@ impl CatalogueTarget {
         &self.last_in(group).state.name
     }
 
-    /// Returns the last tags that the target had in `group`, ignoring edits after `until`.
+    /// Returns the tags that the target last had while it was a member of `group`, ignoring edits
+    /// after `until`.
     pub fn tags_in(&self, group: Option<&Name>, until: Wall) -> &[Name] {
         let in_group = || self.remembered().filter(|version| version.group.as_ref() == group);
         let version = in_group().rfind(|version| version.span.from <= until).or(in_group().next());
@@ -146,8 +147,8 @@ impl CatalogueTarget {
         self.version_at(at).group.as_ref()
     }
 
-    /// Returns the periods of the target's history in order, each with the group to which it is
-    /// attributed. Periods hidden by `remove --with-data` are omitted.
+    /// Returns the periods of the target's history in order, each with the group to which that
+    /// period's results are attributed. Periods hidden by `remove --with-data` are omitted.
     pub fn groups(&self) -> Vec<(Span, Option<&Name>)> {
         let mut periods: Vec<(Span, Option<&Name>)> = Vec::new();
         for (era, version) in self.eras().filter(|(_, version)| !version.is_forgotten) {

@@ -122,13 +122,14 @@ impl Catalogue {
         latest.map_or(&[], |(_, agents)| agents)
     }
 
-    /// Returns whether a group currently has agents, or has ever had a target whose data is still
-    /// visible.
+    /// Returns whether a group currently has agents, or has ever had a target whose data hasn't
+    /// been hidden by `remove --with-data`.
     fn has_group(&self, group: &Name) -> bool {
         !self.current_members(group).is_empty() || self.group_names().contains(group)
     }
 
-    /// Returns the groups that have ever had a target whose data is still visible.
+    /// Returns the groups that have ever had a target, ignoring targets whose data was hidden by
+    /// `remove --with-data`.
     fn group_names(&self) -> BTreeSet<&Name> {
         let versions = self.targets.iter().flat_map(|target| &target.versions);
         let remembered = versions.filter(|version| !version.is_forgotten);
@@ -197,11 +198,11 @@ impl Catalogue {
         diff_windows(current, &fleet.maintenance, next, changes);
     }
 
-    /// Returns a copy of the catalogue in which the following are marked as forgotten, and
-    /// therefore hidden:
-    /// - the data of the groups and removed targets that `patterns` select
-    /// - the names of those groups, and the agent, group and receiver names in `names`, unless they
-    ///   are still in use
+    /// Returns a copy of the catalogue in which the following are hidden by marking them as
+    /// forgotten:
+    /// - The data of any group or removed target that matches `patterns`.
+    /// - The names of the matching groups, unless they are still in use.
+    /// - The agent, group and receiver names in `names`, unless they are still in use.
     pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =

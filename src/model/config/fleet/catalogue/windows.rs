@@ -1,9 +1,9 @@
 //! The maintenance windows in the catalogue, and the periods in which they applied to a target.
 //!
-//! A window applies while it is in the fleet file, to the targets that its patterns match at the
-//! time. A one-off window has explicit dates, so it also applies retroactively if it was added
-//! late. The exception is a window that was later corrected, that is, replaced by an overlapping
-//! one with the same patterns.
+//! A window applies while it is in the fleet file, and covers the targets that its patterns match
+//! at the time. A one-off window has explicit dates, so it also applies retroactively if it was
+//! added after its start. It stops applying retroactively if it is later corrected, that is,
+//! replaced by an overlapping window with the same patterns.
 
 use std::collections::BTreeMap;
 use std::iter::successors;
@@ -38,7 +38,7 @@ pub(crate) struct MaintenancePeriod {
     /// When the window was added to the fleet file, or `Wall(0)` if it was there from the start. If
     /// this is later than the start of `span`, the window was added retroactively.
     pub entered: Wall,
-    /// Whether reports exclude the period.
+    /// Whether reports leave this period out when they calculate uptime.
     pub exclude: bool,
 }
 
@@ -141,10 +141,10 @@ fn covered_part(
 }
 
 /// Returns whether a maintenance window that was added retroactively, at time `entered`, covers an
-/// earlier version of a target.
+/// earlier `version` of a target.
 ///
-/// Patterns are matched against the names in use at `entered`, not the names that `version` had. A
-/// group pattern covers only the time that the target spent in the group.
+/// Name patterns are matched against the name that the target had at `entered`, not its name in
+/// `version`. A group pattern covers only the time that the target spent in the group.
 fn matches_afterwards(
     patterns: &[Pattern],
     target: &CatalogueTarget,
@@ -159,8 +159,9 @@ fn matches_afterwards(
             let group = grouped.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
-        // A target that was removed before the window was added can only match a wildcard. An exact
-        // name refers to the target that had the name when the window was added.
+        // A target that was removed before the window was added can only be matched by a wildcard
+        // pattern. A pattern without a wildcard refers to whichever target had that name when the
+        // window was added.
         pattern.matches(named.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })

@@ -88,9 +88,9 @@ impl SendWindow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`]. Only records
-    /// are acknowledged, and these bytes were sent after the last record, so no pending
-    /// acknowledgement covers them.
+    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`], that is, after
+    /// the last record. Only records are acknowledged, so no pending acknowledgement covers these
+    /// bytes.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
     }
@@ -159,9 +159,9 @@ impl SendWindow {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };
-        // `acknowledge` shrinks the send window if the data has waited a long time. Undo its
-        // adjustment if the probe was answered promptly, because the network is then not the reason
-        // that acknowledgements were missing.
+        // `acknowledge` takes a late acknowledgement as a sign of a slow network, and shrinks the
+        // send window. A prompt answer to the probe shows that the network did not cause the delay,
+        // so in that case restore the window.
         let window = self.window;
         self.acknowledge(batch.epoch, batch.seq, now);
         if now.since(sent_at) <= PROMPT_ACK {

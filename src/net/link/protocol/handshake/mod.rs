@@ -220,7 +220,8 @@ impl Secrets {
             && constant_time_eq(&expected, &theirs.proof)
     }
 
-    /// Computes the proof of `side`'s ID. It is bound to the transcript, so it cannot be replayed.
+    /// Computes the value with which `side` proves that it holds the private key behind its ID. The
+    /// value depends on the handshake transcript, so it cannot be replayed.
     fn proof(&self, shared: [u8; 32], side: Side) -> [u8; 32] {
         derive_key(&hmac_sha256(&shared, &self.openings), "id", side)
     }

@@ -15,7 +15,7 @@ const LINE_BYTES_MAX: usize = 4096;
 /// The part of a response that the next byte belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum HttpPart {
-    /// Data of another protocol, or a body of unknown length.
+    /// Data that is not HTTP, or an HTTP body of unknown length.
     #[default]
     Other,
     Head,
@@ -57,9 +57,9 @@ impl ResponseDecoder {
     /// Records bytes sent to the server, which may start a new request.
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
-            // These bytes don't start a request, but they may be the body that a `100 Continue`
-            // asked for. If the current response is an interim (1xx) one, it predates them and
-            // can't be the reply.
+            // These bytes don't start a request, but they may be the request body that a
+            // `100 Continue` asked for. An interim (1xx) response that has already started can't be
+            // the reply to that body, so mark it as stale.
             self.is_stale |= self.is_interim();
             return;
         };
@@ -70,8 +70,8 @@ impl ResponseDecoder {
         self.pending_requests.push_back(matches!(method, b"HEAD" | b"CONNECT"));
     }
 
-    /// Decodes `bytes` into `output`, stopping at the end of an interim response. Returns the
-    /// number of bytes consumed.
+    /// Removes the HTTP framing from `bytes` and appends the result to `output`. Stops early at the
+    /// end of an interim (1xx) response, and returns the number of bytes consumed.
     pub fn decode(&mut self, bytes: &[u8], output: &mut Vec<u8>) -> usize {
         for (at, byte) in bytes.iter().enumerate() {
             if self.part == HttpPart::AfterInterim {
@@ -85,8 +85,8 @@ impl ResponseDecoder {
     /// Removes an interim (1xx) response from the end of `output`, unless the script has consumed
     /// part of it.
     ///
-    /// Call this only after more data has arrived. If the server sends nothing else, the error
-    /// message needs to quote the interim response.
+    /// Call this only after more data has arrived. Until then, the interim response must be kept,
+    /// so that the error message can quote it if the server sends nothing else.
     pub fn skip_interim(&mut self, output: &mut Vec<u8>) {
         if self.part == HttpPart::AfterInterim {
             output.truncate(output.len().checked_sub(self.head_len).unwrap_or(output.len()));
