@@ -21,7 +21,7 @@ pub const PROGRAM: Program = Program {
         "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [OPTIONS]",
     ],
     opts: &[
-        "--month MONTH  a calendar month such as 2026-11, or last",
+        "--month MONTH  a calendar month such as 2026-11, this or last",
         SINCE,
         UNTIL,
         ZONE,

@@ -117,13 +117,12 @@ fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -
 fn guessing_note(snapshot: &Snapshot) -> String {
     let guessing = snapshot.agents.iter().filter(|agent| agent.is_guessing);
     let names: Vec<&str> = guessing.map(|agent| agent.name.as_str()).collect();
-    if names.is_empty() {
-        return String::new();
-    }
+    let Some(first) = names.first() else { return String::new() };
     format!(
         "These agents are guessing whether their own network works: {}\n\
-         They have found no routers to ping. Give them \"anchors\" in the fleet file.\n\
-         These are targets that always answer: {{\"name\": \"local\", \"anchors\": [\"shop\"]}}\n",
+         They have found no routers to ping. Optionally, give them anchors: targets\n\
+         beyond their network that always answer. In the fleet file, add or extend their\n\
+         entries under \"agents\", as in {{\"name\": \"{first}\", \"anchors\": [\"TARGET\"]}}\n",
         text::format_list(&names, GUESSING_NAMES_MAX)
     )
 }

@@ -46,13 +46,17 @@ impl ReportRequest {
         ReportRequest { period, month: None, now, zone, customer: None, unobserved }
     }
 
-    /// Creates a request for the month that `text` names: `2026-11`, or `last` for the latest month
-    /// that has ended in `zone`. The error describes the expected text.
+    /// Creates a request for the month that `text` names: `2026-11`, `this`, or `last` for the latest
+    /// month that has ended in `zone`. The error describes the expected text.
     pub fn for_month(text: &str, now: Wall, zone: &Zone) -> Result<ReportRequest, String> {
         let current = zone.local(now).date().month();
-        let month = if text == "last" { Some(current.previous()) } else { Month::parse(text) };
+        let month = match text {
+            "this" => Some(current),
+            "last" => Some(current.previous()),
+            _ => Month::parse(text),
+        };
         let Some(month) = month else {
-            return Err(format!("expected a month such as \"{current}\", or \"last\""));
+            return Err(format!("expected a month such as \"{current}\", \"this\" or \"last\""));
         };
         let from = month.start(zone);
         if from >= now {

@@ -191,8 +191,9 @@ fn a_month_that_is_not_over_is_not_final() {
     assert_eq!(month("2026-11").unwrap().period.until, NOW);
     assert!(!month("last").unwrap().is_month_open());
     assert_eq!(month("last"), month("2026-10"));
+    assert_eq!(month("this"), month("2026-11"));
     assert!(month("2026-12").unwrap_err().contains("has begun"));
-    assert!(month("November").unwrap_err().contains("\"2026-11\", or \"last\""));
+    assert!(month("November").unwrap_err().contains("\"2026-11\", \"this\" or \"last\""));
 }
 
 #[test]
