@@ -55,7 +55,7 @@ fn replaces(
     Ok(true)
 }
 
-/// The active configuration's revision and file.
+/// Tracks the revision of the agent's active configuration, and saves each new one to disk.
 #[derive(Debug)]
 pub struct ActiveConfig {
     path: PathBuf,

@@ -363,8 +363,8 @@ fn parse_days(text: &str) -> Result<(u64, u64), &'static str> {
     }
 }
 
-/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. In any other escape sequence, the backslash is
-/// dropped if `is_escaped` (`-E`) is set, and kept otherwise.
+/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. Before any other character, a backslash is kept,
+/// unless `is_escaped` is set. That flag stands for the `-E` option of `check_tcp`.
 fn unescape(text: &[u8], is_escaped: bool) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text;

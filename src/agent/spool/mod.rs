@@ -328,7 +328,7 @@ impl Spool {
     fn schedule_sync(&self, appender: &Appender, is_urgent: bool) {
         let mut queue = lock(&self.queue);
         // Don't delay the first sync, because it also saves the last sequence numbers of the
-        // agent's earlier runs.
+        // agent's earlier runs. Until then, the loss of their files would go unnoticed.
         let is_first = queue.durable == 0;
         let is_pressing = is_first || queue.disk_error.is_some() || queue.count > QUEUE_MAX / 2;
         let pause = match appender.unsynced_bytes {

@@ -69,7 +69,8 @@ pub fn needs_escaping(char: char) -> bool {
     char.is_control() || is_mark || changes_layout
 }
 
-/// Escapes `text` for use in HTML or XML content and attributes, after applying [`escape`].
+/// Escapes `text` for use in HTML or XML content and attributes. Control characters are made
+/// visible as in [`escape`].
 pub fn escape_html(text: &str) -> String {
     let text = escape(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace('"', "&quot;").replace('\'', "&#39;")

@@ -59,8 +59,9 @@ impl RecordRouter {
         self.anchored = Spans::new(eras.collect());
     }
 
-    /// Processes the agent's next record, and calls `emit` for each per-target record that is
-    /// ready.
+    /// Processes the agent's next record, and calls `emit` for each resulting update to a target's
+    /// timeline. An update may be buffered, and emitted by a later call, to keep updates in time
+    /// order.
     ///
     /// `manager_time` converts the agent's timestamps to the manager's clock. `find` looks up an
     /// agent-target pair by the target's name at a given time, and `host_of` returns a pair's

@@ -13,9 +13,9 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
-/// A [`Matcher`] for one agent's history, which takes the agent's former names into account. If
-/// reading starts partway through the history, it can search backwards for the record that marks
-/// when probing of a target began.
+/// A [`Matcher`] for one agent's history. It knows the agent's former names. Matching a result
+/// needs the address from the target's `began` record, so if reading starts after that record, this
+/// type searches backwards for it.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,

@@ -135,8 +135,9 @@ impl Runs {
         }
     }
 
-    /// Returns `text` followed by the trailer, which is padded to make the result at least `len`
-    /// bytes long. The spaces are inside the JSON object, so every line of the file stays valid.
+    /// Returns `text` followed by the trailer, a JSON object. The object is padded with spaces
+    /// inside its braces, so that the result is at least `len` bytes long and every line stays
+    /// valid JSON.
     fn with_trailer(&self, text: &str, len: usize) -> Vec<u8> {
         let trailer = Trailer { runs: self.runs.len() as u64 };
         let mut line = String::new();

@@ -121,8 +121,7 @@ impl Exposition {
     }
 }
 
-/// Returns the samples of a metric that has a single value, and so needs no distinguishing label.
-/// The list is empty if `value` is `None`.
+/// Wraps `value` as a metric's only sample, without a label. Returns no samples for `None`.
 pub fn one(value: Option<f64>) -> Samples<'static> {
     value.map(|value| (None, value)).into_iter().collect()
 }

@@ -250,8 +250,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
     // Don't treat AuthenticationOk as success, because PostgreSQL can still reject the user
     // afterwards if only reserved connection slots are free.
     let reply = Expect {
-        // Count it as success if the server asks for a plaintext password, an MD5 hash, or GSSAPI
-        // or SSPI authentication.
+        // A request for a plaintext password, an MD5 hash, or GSSAPI or SSPI authentication shows
+        // that the server is accepting logins.
         start: patterns(&[
             "R\0\0\0\x08\0\0\0\x03",
             "R\0\0\0\x0c\0\0\0\x05",

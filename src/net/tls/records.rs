@@ -11,7 +11,7 @@ use super::refusal::Alert;
 const HEADER_LEN: usize = 5;
 /// Maximum length of a record's payload: 2^14 bytes plus the encryption overhead.
 const CONTENT_LEN_MAX: usize = (1 << 14) + 256;
-/// Maximum total size of all records other than application data.
+/// Maximum total size of the handshake, alert and other control records on one connection.
 const MESSAGES_LEN_MAX: usize = 64 * 1024;
 
 /// Minimum size of a read. A single read then usually returns all the records that the server sent

@@ -392,7 +392,9 @@ impl<T> PathMonitor<T> {
         [evaluation, query, self.repeat_at, self.references.next_at()].into_iter().flatten().min()
     }
 
-    /// Re-evaluates the state of the LAN and the internet connection, if an evaluation is due.
+    /// Does the work that is due: re-evaluates the LAN and the internet connection, repeats the
+    /// report of an ongoing outage, and asks the sessions to test their connections to managers by
+    /// incrementing `summary.queries`.
     pub fn advance(&mut self, now: Mono) {
         if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
             self.evaluate(now);
@@ -595,8 +597,9 @@ impl<T> PathMonitor<T> {
         }
 
         let mut worst_case = without_awaited_hosts(evidence);
-        // When judging the internet connection, assume that the LAN works. Otherwise a suspected
-        // LAN fault would hide a suspected internet fault, which may last longer.
+        // When testing for an internet outage, assume that the LAN works. Otherwise the test would
+        // stop at a suspected LAN outage, and miss an internet outage that continues after the LAN
+        // recovers.
         worst_case.has_lan_answer |= scope == AddressScope::Public;
         worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
         worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);

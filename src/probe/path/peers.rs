@@ -235,8 +235,8 @@ impl Peers {
     /// Chooses witnesses: targets to probe in order to test whether the agent's own network works.
     ///
     /// A target qualifies if its address scope is `scope` or wider (public is wider than private).
-    /// The search starts at index `start`, and prefers networks in which no target has failed to
-    /// respond since the time `recovered`.
+    /// The search starts at index `start`. It avoids networks in which a target has been
+    /// unresponsive since `recovered`, the end of the last network outage.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();

@@ -266,8 +266,8 @@ impl ReferencePoints {
         self.search.take_if(|search| !is_peer(search.destination));
     }
 
-    /// Reschedules the next round of router pings to run as soon as possible. This happens at most
-    /// once per ping interval.
+    /// Reschedules the next round of router pings to run as soon as possible. Does nothing if a
+    /// round was already moved forward within the last ping interval.
     pub fn bring_forward(&mut self, now: Mono) {
         let at = now.max(self.earliest_ping());
         if now >= self.early_round_at && at < self.next_round {

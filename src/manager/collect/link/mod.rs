@@ -138,7 +138,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// Starts a link with the saved state of its agent.
+    /// Starts the link to an agent, restoring the saved state of that agent.
     pub fn start(
         manager: &Arc<Shared>,
         name: Name,

@@ -416,9 +416,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Suggest groups only if some new target would be probed by every agent, because it isn't in a
-    // site (a group with its own agents). Heartbeats and targets that only the manager probes don't
-    // count.
+    // A target outside any site (a group with its own agents) is probed by every agent, unless it
+    // is a heartbeat or only the manager probes it. If such a target was added, suggest `--group`.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;

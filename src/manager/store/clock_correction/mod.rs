@@ -259,9 +259,10 @@ impl AgentState {
     /// - `booted_ms`, by the manager's clock now
     /// - `base_ms`, by the agent's clock
     ///
-    /// If the first two agree, nothing changes. If the manager's estimate has moved closer to the
-    /// agent's, the manager's clock was wrong, so the stored clock offsets are corrected.
-    /// Otherwise, or if `previous_ms` is unknown, the offsets are marked as final.
+    /// If `previous_ms` and `booted_ms` agree, nothing changes. If they differ and `booted_ms` is
+    /// closer to `base_ms`, the manager's clock was wrong, so the stored clock offsets are
+    /// corrected. In all other cases the offsets are frozen, so that later clock steps don't change
+    /// them.
     fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
         match previous_ms {
             Some(previous_ms) if is_near(previous_ms, booted_ms) => {}

@@ -315,8 +315,8 @@ pub struct Table<'v> {
 }
 
 impl<'v> Table<'v> {
-    /// Creates a table. `total` is the combined uptime of its rows, and is used to find how far
-    /// back their history goes.
+    /// Creates a table whose uptime bars use the time buckets of `bar_unit`. `total` summarises the
+    /// history of all rows, and tells the table how far back that history goes.
     pub fn new(view: &'v View, bar_unit: Series, total: &UptimeSummary) -> Table<'v> {
         let age = view.now.since(total.since.unwrap_or(view.now));
         Table { view, bar_unit, age, has_silences: false }

@@ -332,8 +332,8 @@ impl Link {
 }
 
 impl Inner {
-    /// Applies the agent's status, apart from its list of epochs. Returns whether this is the first
-    /// status of the session.
+    /// Copies the status from an agent's keepalive into the link's state, and returns whether it is
+    /// the first of the session. `is_replaced` means that another manager has configured the agent.
     pub(super) fn apply_status(&mut self, status: &Status, is_replaced: bool, now: Wall) -> bool {
         if let Some(live) = &mut self.session {
             live.last_keepalive = clock::mono();

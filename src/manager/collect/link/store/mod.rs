@@ -191,7 +191,8 @@ impl Store {
         !self.is_syncing.swap(true, Ordering::Relaxed)
     }
 
-    /// Fsyncs and acknowledges the written records on another thread, so that writing can continue.
+    /// Starts a background job that fsyncs the written records and then acknowledges them to the
+    /// agent. Writing continues meanwhile.
     pub fn sync(self: &Arc<Store>) -> Result<()> {
         if self.retry_at().is_some() {
             return Ok(());

@@ -323,7 +323,8 @@ impl Matcher {
     }
 
     /// Collects the periods in which a target called `name` was assigned to this agent, whatever
-    /// its address.
+    /// its address. Older releases didn't record assignments, so all time before the catalogue was
+    /// created counts as assigned.
     fn assignments(&self, name: &Name) -> Assignments<'_> {
         let catalogue = &*self.catalogue;
         let migrated = Span { from: Wall(0), until: catalogue.started() };
