@@ -41,8 +41,8 @@ pub const LATE_MAX: Duration = Duration::from_secs(1);
 /// How far ahead of schedule a probe may start, so that it can share a wakeup with the previous
 /// probe. For targets with short intervals, the limit is reduced to the interval divided by
 /// [`AHEAD_DIVISOR`].
-const AHEAD_MAX: Duration = Duration::from_millis(25);
-const AHEAD_DIVISOR: u32 = 400;
+const AHEAD_MAX: Duration = Duration::from_millis(50);
+const AHEAD_DIVISOR: u32 = 200;
 
 /// The assumed duration of a recheck (an extra probe that confirms a change). The estimate is
 /// lowered if the target's timeout is shorter, and raised if its last probe took longer.

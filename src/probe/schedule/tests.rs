@@ -460,7 +460,7 @@ fn a_port_that_is_known_to_have_no_limit_gets_no_backoff() {
 
 #[test]
 fn a_probe_may_start_early_by_a_fraction_of_its_interval() {
-    for (interval_ms, ahead_us) in [(100, 250), (1_000, 2_500), (10_000, 25_000), (60_000, 25_000)]
+    for (interval_ms, ahead_us) in [(100, 500), (1_000, 5_000), (10_000, 50_000), (60_000, 50_000)]
     {
         let schedule = on_grid(vec![target("web", interval_ms)]);
         let due = schedule.next_at().unwrap();
