@@ -80,12 +80,13 @@ impl<T> Versioned<T> {
     /// Returns the value that applied at the given time.
     pub fn at(&self, at: Wall) -> &T {
         let earlier = self.earlier.as_deref().unwrap_or_default();
-        // Most lookups are for recent times. If `at` falls within or after the last few versions,
-        // skip the older ones in the search.
-        let latest = earlier.len().saturating_sub(LATEST_VERSIONS);
-        let is_recent = earlier.get(latest).is_some_and(|(until, _)| *until <= at);
-        let start = if is_recent { latest } else { 0 };
-        let index = start + earlier[start..].partition_point(|(until, _)| *until <= at);
+        // Most lookups are for recent times, so try the latest values first. That touches less
+        // memory than a binary search.
+        let mut latest = earlier.iter().rev().take(LATEST_VERSIONS);
+        let index = match latest.position(|(until, _)| *until <= at) {
+            Some(later) => earlier.len() - later,
+            None => earlier.partition_point(|(until, _)| *until <= at),
+        };
         earlier.get(index).map_or(&self.now, |(_, value)| value)
     }
 

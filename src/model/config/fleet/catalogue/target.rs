@@ -44,6 +44,10 @@ impl CatalogueTarget {
     /// Returns the target's configuration at time `at`, or its first configuration if `at` is
     /// earlier.
     pub(super) fn version_at(&self, at: Wall) -> &Version {
+        // Most lookups are for recent times, so try the latest version before searching.
+        if self.latest().span.from <= at {
+            return self.latest();
+        }
         let next = self.versions.partition_point(|version| version.span.from <= at);
         &self.versions[next.saturating_sub(1)]
     }
