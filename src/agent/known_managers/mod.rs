@@ -85,7 +85,8 @@ impl KnownManagers {
     /// Loads the list from `dir`. `run` is the ordinal number of the current run.
     ///
     /// A corrupt file is renamed, and managers are added again as they connect. The first run
-    /// always creates the file, so that a later run can tell if it has been lost.
+    /// always creates the file, so that a later run can tell if it has been lost. After such a
+    /// loss, new managers get a `since_run` of 0, because they may have connected before.
     pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
         let path = dir.join("managers.json");
         let known = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;

@@ -75,7 +75,7 @@ impl Board {
         found
     }
 
-    /// Returns whether the last known state of an agent-target pair is that the target responds.
+    /// Returns whether the target was responding to this agent when its state was last known.
     fn last_reached(&self, row: RowNo) -> bool {
         let latest = self.timelines.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))

@@ -172,8 +172,7 @@ pub(crate) struct PathMonitor<T> {
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// The earliest time at which the agent may next test its network by sending a request to its
-    /// managers.
+    /// When the agent may next send a test request to its managers.
     query_at: Mono,
     wants_query: bool,
     /// When the network's state should next be evaluated. `evaluate_not_before` may delay this, to

@@ -25,8 +25,8 @@ const STORED_WITHIN: Duration = Duration::from_secs(120);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PendingAgent {
     pub name: Name,
-    /// The time of the agent's latest stored record, or `None` if it has no records near the
-    /// period.
+    /// The time up to which the agent has delivered its records. It is `None` if the history files
+    /// that the report read contain no records from the agent.
     pub delivered_until: Option<Wall>,
 }
 

@@ -97,8 +97,8 @@ impl Selection {
         self.matches((&target.label, group))
     }
 
-    /// Returns the selected periods of a target's history. Periods hidden by `remove --with-data`
-    /// are never selected.
+    /// Returns the periods in which the target's name or group matched this selection, except those
+    /// hidden by `remove --with-data`.
     pub(crate) fn spans_of(&self, target: &CatalogueTarget) -> Spans {
         let groups = target.groups().into_iter();
         let selected = groups.filter(|(_, group)| self.has_part(target, *group));

@@ -343,7 +343,7 @@ impl<'a> Navigation<'a> {
         self.explain(failure)
     }
 
-    /// Adds the redirects that the probe followed to the text of `failure`.
+    /// If the probe followed redirects, mentions them in the failure's message.
     pub(super) fn explain(&self, mut failure: Failure) -> Failure {
         if let Some(url) = &self.redirected {
             let redirects = match self.history.len() {

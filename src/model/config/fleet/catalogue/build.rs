@@ -270,8 +270,8 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     dates
 }
 
-/// The properties of a target that, together with the fleet's defaults, determine the rules for
-/// turning its results into a state.
+/// The settings of one target that affect when it counts as up, slow or down. The fleet's defaults
+/// fill in the rest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct OwnSettings {
     settings: Settings,
