@@ -163,7 +163,7 @@ cut_cable() {
     pi_gone=$(logged pi "$cut_at" 'manager .* at .*: ')
     manager_gone=$(logged manager "$cut_at" 'agent pi away')
     pi_back=$(logged pi "$cut_at" 'manager .* connected at')
-    manager_back=$(logged manager "$cut_at" 'agent pi connected')
+    manager_back=$(logged manager "$cut_at" 'agent pi (connected|is back)')
     if [ "$1" -gt 35 ]; then
         check "in the $1 s cut, the pi noticed after" "$(span "$cut_at" "$pi_gone")" "at most 33 s" \
             within 33000 "$cut_at" "$pi_gone"

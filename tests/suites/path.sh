@@ -109,7 +109,7 @@ ln -s "$(command -v busybox)" "$dir/bin/ping"
 start "$host" branch env PATH="$dir/bin" "$release/tcpmon-agent" join "$invitation" --data "$dir/branch"
 wait_for 15 "the targets to be up" all_are up
 wait_for 30 "the agent to be guessing" status_has '"guessing":true'
-expect "BusyBox: status recommends anchors" "$(manager status | grep -c anchors || :)" 1
+expect "BusyBox: status recommends anchors" "$(manager status | grep -c '"anchors"' || :)" 1
 
 say "path: the hoster fails while the manager's host refuses connections"
 kill "$remote"
