@@ -7,9 +7,9 @@ const ROUNDS: usize = 5;
 
 /// Runs the measurements in turn, [`ROUNDS`] times, and returns the median of each.
 ///
-/// Only one program runs at a time. Two programs that run at once keep each other's cores awake,
-/// which makes both look cheaper, but not by the same factor. Alternating spreads any change in the
-/// machine's speed over all measurements. Each measurement is passed the number of the round.
+/// Only one program runs at a time, because two that run at once keep the cores awake, which makes
+/// both look cheaper. Alternating spreads any change in the machine's speed over all measurements.
+/// Each measurement is passed the number of the round.
 pub fn alternate<const N: usize>(measurements: [&dyn Fn(usize) -> f64; N]) -> [f64; N] {
     let mut results = [[0.0; ROUNDS]; N];
     for round in 0..ROUNDS {
