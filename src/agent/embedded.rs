@@ -30,8 +30,9 @@ pub struct EmbeddedAgent {
 impl EmbeddedAgent {
     /// Starts the agent, resuming from the state in `dir`.
     ///
-    /// Successful results may wait up to `sync_plain_every` before they are fsynced.
-    /// `receives_heartbeats` must be set if the manager serves HTTP.
+    /// `sync_plain_every` is the maximum delay before successful results are fsynced.
+    /// `receives_heartbeats` must be `true` if the manager serves HTTP, and so can receive
+    /// heartbeat check-ins.
     pub fn start(
         dir: &Path,
         name: &Name,

@@ -42,7 +42,8 @@ pub const PROGRAM: Program = Program {
     free_max: WORDS_MAX,
 };
 
-/// Joins the manager, then calls `run` with the data directory unless `--no-run` is given.
+/// Runs the `join` command, which enrols this agent with a manager using an invitation. Unless
+/// `--no-run` is given, it then starts the agent by calling `run` with the data directory.
 pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit>) -> ExitCode {
     cli::run(&PROGRAM, args, |args| {
         let dir = super::own_dir(&args)?;
@@ -61,9 +62,9 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
     })
 }
 
-/// Fails if the user probably meant to run `join` for the system-wide agent service: the service's
-/// directory is inaccessible and `dir` doesn't exist. Continuing would use up the invitation and
-/// leave the service without a manager.
+/// Fails if the user probably meant to run `join` for the system-wide agent service. This is
+/// assumed if `dir` doesn't exist and the service's directory is inaccessible. Continuing would use
+/// up the invitation and leave the service without a manager.
 fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
     if files::exists(dir) || !files::is_service_dir_inaccessible("agent") {
         return Ok(());

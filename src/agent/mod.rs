@@ -160,8 +160,8 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     let mut managers = KnownManagers::open(dir, 0)?;
     let id = match (managers.find_id(name), name.as_str().parse()) {
         (Ok(id), _) => id,
-        // Also accept the ID of the active configuration's owner, even if it isn't in the list of
-        // known managers.
+        // Also accept the ID of the manager that owns the active configuration, even if that
+        // manager isn't in the list of known managers.
         (Err(_), Ok(id)) if settings.revision.as_ref().is_some_and(|r| r.owner == id) => id,
         (Err(error), _) => return Err(error),
     };

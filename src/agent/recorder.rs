@@ -22,9 +22,8 @@ use crate::sys::threads::lock;
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
 /// that the clock was set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// After a target's probes start or stop failing, this many of its results are sent to managers
-/// urgently. Its state is still unsettled then, and these results may decide whether it counts as
-/// up or down.
+/// The number of a target's results that are sent to managers urgently after its probes start or
+/// stop failing. These results may decide whether the target is declared up or down.
 const UNSETTLED_RESULTS: u8 = 8;
 /// How often a target's TLS details and its note (a caveat, such as a redirect that was not
 /// followed) are recorded again while they are unchanged. This must be under an hour, because a
@@ -49,8 +48,8 @@ struct LatestResult {
     notable: u64,
     /// Why the latest probe failed, or `None` if it succeeded.
     failure: Option<Box<Failure>>,
-    /// After the target changes between success and failure, its next few results are sent to
-    /// managers urgently. This is how many of those remain.
+    /// How many more results to send to managers urgently. The count is reset whenever the target
+    /// switches between success and failure.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<(Box<Tls>, Mono)>,
@@ -91,7 +90,8 @@ impl LatestResults {
         }
     }
 
-    /// Logs that a target can't be checked, unless its previous result failed in the same way.
+    /// If `sample` shows that its target can't be checked, logs the reason. Logs nothing if the
+    /// target's previous result had the same kind of failure.
     fn log_if_newly_unchecked(&mut self, sample: &Sample, now: Mono) {
         let Some(failure) = &sample.failure else {
             return;
@@ -172,9 +172,9 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // For a heartbeat, treat a new failure reason as a state change. Waiting for the first
-        // check-in is also recorded as a failure, and can last up to a year. If a real failure
-        // follows, that wait must not be shown as part of the downtime.
+        // For a heartbeat check, treat a change of failure reason as a state change. The wait for
+        // the first check-in is recorded as a failure and can last up to a year, so it must not be
+        // counted in the downtime of a real failure that follows.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);

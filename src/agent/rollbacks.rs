@@ -14,8 +14,9 @@ use crate::model::record;
 use crate::net::link::protocol::{EpochRange, Fork};
 use crate::sys::journal::Follower;
 
-/// Returns the original epoch of the run that `epoch` belongs to, by following forks back to their
-/// parents. The spool's files are named after that original epoch.
+/// Returns the epoch ID that an agent run started with, given any of its later IDs. A run gets a
+/// new ID at each fork, which happens when the host is restored from a snapshot. The spool's files
+/// are named after the original ID.
 ///
 /// In `forks`, each fork must come after its parent.
 pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
@@ -28,16 +29,17 @@ pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
     run
 }
 
-/// Splits a run at its forks, and returns the parts, oldest first.
+/// Splits an agent run at its forks, and returns the parts, oldest first. A fork is a point at
+/// which the run continues under a new epoch ID, because the host was restored from a snapshot.
 ///
 /// For example, if a run has records 1 to 9 and forks after record 4, the original epoch gets
-/// records 1 to 4 and the fork gets 5 to 9. An empty part has `first == last + 1`.
+/// records 1 to 4 and the new one gets 5 to 9. An empty part has `first == last + 1`.
 pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     let mut begins = vec![(0, run.range.epoch)];
     let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
     begins.extend(own.map(|fork| (fork.after, fork.epoch)));
-    // Use a stable sort, so that if two forks start at the same sequence number, the newer one
-    // comes last and gets the records.
+    // Use a stable sort. If two forks start at the same sequence number, the newer one must stay
+    // last, so that the records that follow are assigned to it.
     begins.sort_by_key(|(after, _)| *after);
 
     let mut parts = Vec::with_capacity(begins.len());

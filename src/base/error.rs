@@ -21,13 +21,14 @@ pub(crate) enum ErrorKind {
     PermissionDenied,
     /// The peer rejected our key during the link handshake.
     AuthenticationFailed,
-    /// The connection for a link could not be opened.
+    /// The connection between an agent and a manager could not be opened.
     ConnectFailed,
     Other,
 }
 
 impl ErrorKind {
-    /// Returns the first specific kind in the error's chain of sources.
+    /// Searches `error` and its chain of sources for a recognised kind of error, and returns the
+    /// first one found.
     fn classify(error: &(dyn std::error::Error + 'static)) -> ErrorKind {
         if let Some(error) = error.downcast_ref::<Error>() {
             return error.kind();

@@ -61,7 +61,8 @@ pub struct Progress {
     /// The number of results that the receiver has rejected permanently.
     pub refused: u64,
     pub delivered_at: Option<Wall>,
-    /// While deliveries fail, the time of the first failure and the latest error.
+    /// The time of the first failed delivery and the latest error, or `None` if deliveries are not
+    /// failing.
     pub failing: Option<(Wall, String)>,
 }
 
@@ -139,8 +140,9 @@ impl Exports {
         }
     }
 
-    /// Returns the state of each export for use in alerts: whether it is enabled and since when,
-    /// and the reason why it is disabled. The reason is empty for an enabled export.
+    /// Returns the status of each export, for use in alerts. The first value says whether the
+    /// export is enabled and since when. The second is the reason it is disabled, or empty if it is
+    /// enabled.
     pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.facts).clone()
     }
@@ -169,7 +171,8 @@ struct Outbox {
     /// The number of records that turned out to be deleted or unreadable while the batch was
     /// collected.
     missed: u64,
-    /// The maximum request size. It is halved whenever the receiver rejects a request as too large.
+    /// The maximum request size in bytes. It is halved whenever the server rejects a request as too
+    /// large.
     part_bytes: usize,
     /// The number of results in the batch that were rejected permanently, and the latest reason.
     refused: Option<(u64, Error)>,
@@ -240,9 +243,9 @@ impl Export {
         Ok(has_more)
     }
 
-    /// Creates an outbox that resumes reading the histories at the saved position. If there is
-    /// none, the export starts as far back as its `since` setting says, or by default with the next
-    /// new record.
+    /// Creates an outbox that resumes reading the histories at the saved position. Without a saved
+    /// position, it starts as far back as the export's `since` setting specifies, or with the next
+    /// new record if `since` is not set.
     fn open_outbox(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
         let saved = lock(&self.progress).places.clone();
@@ -275,8 +278,8 @@ impl Export {
         let records_per_run = (BATCH_RECORDS / tail.positions.len().max(1)).max(10);
         tail.poll(records_per_run, |entry| {
             let record = entry.line.map(|line| Record::parse_checked(line, names));
-            // Count unparsable records as `missed` by the export, just like records that were
-            // deleted before they could be sent.
+            // Add unparsable records to the `missed` count, along with records that were deleted
+            // before they could be exported.
             let Some(Ok(record)) = record else {
                 *missed += entry.span.count();
                 return ControlFlow::Continue(());
@@ -351,8 +354,9 @@ impl Export {
         Ok(())
     }
 
-    /// Adds a completed batch to the export's progress. Logs any rejected results, any missed
-    /// records, and the end of a delivery failure.
+    /// Adds a completed batch to the export's progress. Logs a notice if the destination rejected
+    /// any results, if records were deleted before they could be sent, or if delivery has recovered
+    /// from a failure.
     fn commit_batch(&self, manager: &Shared, outbox: &mut Outbox) {
         let refusal = outbox.refused.take();
         let refused = refusal.as_ref().map_or(0, |(count, _)| *count);

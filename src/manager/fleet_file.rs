@@ -58,9 +58,10 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
 });
 
 /// Fails if `path` is a world-readable file in the installed service's configuration directory.
+/// Call this before writing a secret to the file.
 ///
-/// Such a file can't hold a secret. It would have to be made private first, and then the service,
-/// which runs as another user, could no longer read it.
+/// Making the file private is not an option, because the service runs as another user and could
+/// then no longer read it.
 fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
     if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR)
         && files::is_world_readable(path)
@@ -101,9 +102,11 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
         .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
-/// Returns the rule that says whether to check key files. Checking them opens the paths that the
-/// fleet file names, so the check is waived if this process runs as root and another user controls
-/// the fleet file. Otherwise, `rule` is returned unchanged.
+/// Returns `KeyRule::Waived` if this process runs as root and another user controls the fleet file
+/// at `path`. Otherwise, returns `rule` unchanged.
+///
+/// Key files are not checked in the first case, because root would have to open paths that the
+/// other user has chosen.
 fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
     if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }
@@ -264,7 +267,8 @@ pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
     let path = absolute_path(path);
     let path = path.to_string_lossy();
     if !has_content(&last_path_file(data), path.as_bytes()) {
-        // Remove the existing copy, because it was made from a different fleet file.
+        // The fleet file's path has changed, so remove the saved copy, which belongs to the
+        // previous file.
         files::remove(&copy)?;
         files::replace(&last_path_file(data), path.as_bytes())?;
     }

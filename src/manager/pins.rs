@@ -1,9 +1,9 @@
-//! Pins targets to the agents that reach them, so that an agent in another network doesn't probe a
-//! different device at the same private address.
+//! Restricts ("pins") targets to the agents that already reach them, so that an agent in another
+//! network doesn't probe a different device at the same private address.
 //!
-//! Pins belong in the fleet file. A manager that runs as a service often can't write that file, so
-//! it keeps them in `pinned.json` instead, and applies them whenever the fleet file is read. Such a
-//! pin has no effect once the fleet file assigns the target itself.
+//! Pins are normally written to the fleet file. A manager that runs as a service often can't write
+//! that file, so it keeps them in `pinned.json` instead, and applies them whenever the fleet file
+//! is read. A pin in `pinned.json` is ignored once the fleet file lists agents for the target.
 
 use std::path::Path;
 
@@ -32,9 +32,9 @@ impl Pin {
     }
 }
 
-/// Restricts each pinned target to the agents that its `Pin` allows, and returns the names of the
-/// changed targets. A pin is ignored if the fleet file already assigns agents to the target or its
-/// group.
+/// Applies `pins`, each of which restricts the targets at one address to certain agents. Returns
+/// the names of the changed targets. A pin is ignored if the fleet file already assigns agents to
+/// the target or its group.
 pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     let mut pinned = Vec::new();
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
@@ -80,7 +80,7 @@ fn load(data: &Path) -> Vec<Pin> {
 /// agents.
 pub(crate) struct Pinned {
     pub bytes: Vec<u8>,
-    /// The targets that the saved pins restrict to certain agents.
+    /// The targets that were pinned, that is, restricted to certain agents.
     pub targets: Vec<Name>,
 }
 

@@ -96,16 +96,17 @@ pub struct Shared {
     /// The times of the first and the latest error in the current series of storage errors.
     pub unstored: Mutex<Option<(Mono, Mono)>>,
     silences: Mutex<Arc<Silences>>,
-    /// Serializes changes to the silences.
+    /// A lock that ensures that only one thread changes the silences at a time.
     muting: Mutex<()>,
     /// All histories, including those of agents that left the fleet.
     pub histories: Mutex<HashMap<Id, HistorySlot>>,
     pub syncers: Arc<Pool>,
-    /// Serializes deletions from the histories.
+    /// Ensures that only one thread at a time deletes records from the histories.
     pub retaining: Mutex<()>,
     /// Maximum total size of all histories in bytes, reduced if the disk is small.
     pub history_limit: u64,
-    /// The address on which agents are accepted, once the listener is bound.
+    /// The address on which the manager listens for connections from agents. It is set once the
+    /// listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
     /// The address of the HTTP listener. This is initially the value of `--http`, and is replaced
     /// by the actual address once the listener is bound.
@@ -212,9 +213,9 @@ impl Shared {
         *self.http_address.lock().expect("the HTTP address") = address;
     }
 
-    /// Checks whether the agent at `address` is free for this manager to use, and if so returns the
-    /// menu command that adds it. Returns `None` if no agent is listening there, or if another
-    /// manager has given it targets.
+    /// Returns the menu command that adds the agent at `address`, if that agent is available to
+    /// this manager. Returns `None` if no agent is listening there, or if another manager has given
+    /// it targets.
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
@@ -250,15 +251,15 @@ impl Shared {
         Arc::clone(&self.silences.lock().expect("silences"))
     }
 
-    /// Applies a request to add or lift silences, and returns a line that describes the result.
+    /// Applies a request to add or lift silences, and returns a one-line confirmation.
     ///
-    /// The line is also logged as an event, followed by `who`. A silence is saved before it takes
-    /// effect.
+    /// The confirmation is also logged as an event, with `who` appended. A silence is saved before
+    /// it takes effect.
     ///
     /// # Errors
     ///
-    /// Fails without changing anything if [`Silences::apply`] fails, if a target that should be
-    /// silenced until it is up is already up, or if the file cannot be written.
+    /// Fails without changing anything if [`Silences::apply`] fails, if the request is to silence a
+    /// target until it recovers but the target is already up, or if the file cannot be written.
     pub fn mute(&self, ask: &SilenceRequest, who: &str) -> Result<String> {
         self.mute_in_zone(ask, who, None)
     }
@@ -385,8 +386,9 @@ impl Shared {
         Ok(notices)
     }
 
-    /// Saves the event log and the announced conditions of targets, certificates and agents, if
-    /// they have changed. Blocks until the write has finished, and logs any error.
+    /// Saves the event log and the most recently announced condition (such as up or down) of each
+    /// target, certificate and agent. Does nothing if they are unchanged. Blocks until the write
+    /// has finished, and logs any error.
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();

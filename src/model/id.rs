@@ -59,7 +59,7 @@ pub struct Revision {
     /// The manager that owns the agent's configuration.
     pub owner: Id,
     pub owner_name: Name,
-    /// Increases each time the owner changes the configuration.
+    /// A version number that increases each time the owning manager changes the configuration.
     pub counter: u64,
     pub hash: ContentHash,
 }

@@ -15,7 +15,7 @@ pub struct Name(Arc<str>);
 
 impl PartialEq for Name {
     fn eq(&self, other: &Name) -> bool {
-        // Equal names are often clones of each other, which saves comparing their text.
+        // Compare pointers first, because equal names are often clones that share an allocation.
         Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
     }
 }
@@ -83,8 +83,8 @@ impl Hasher for QuickHash {
             self.mix(u64::from_le_bytes(*word));
             rest = tail;
         }
-        // Hash any remaining bytes by mixing in the last eight, even though some or all of those
-        // have already been hashed.
+        // Mix in the last eight bytes to cover any remainder. It is harmless that they may overlap
+        // bytes that were already hashed.
         self.mix(u64::from_le_bytes(*last_word));
     }
 

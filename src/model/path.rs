@@ -12,16 +12,16 @@ use crate::base::keyword::words;
 words! {
     /// The evidence from which an agent concluded that its LAN or its internet connection is down.
     pub enum PathEvidence {
-        /// The gateway does not respond. If no other host on the LAN responds either, this
-        /// indicates a LAN fault. Otherwise, it indicates a fault of the internet connection.
+        /// The gateway does not respond. This indicates a LAN fault if no other host on the LAN
+        /// responds either, and a fault of the internet connection otherwise.
         Gateway = "gateway",
         /// The ISP's first router does not respond, and neither does any public address.
         Provider = "provider",
         /// The ISP's first router responds, but hosts in three different public networks do not.
         Networks = "networks",
-        /// Three addresses stopped responding at the same time. The agent can only guess that its
-        /// own network is at fault, because it has no gateway or ISP router to ping for
-        /// confirmation.
+        /// Three addresses stopped responding at the same time, which suggests that the agent's own
+        /// network is at fault. The agent can't confirm this, because it has no gateway or ISP
+        /// router to ping.
         Guess = "guess",
     }
 }
@@ -46,7 +46,7 @@ pub struct PathState {
     /// responding, it can then only guess whether its own network is at fault.
     pub guessing: bool,
     /// Whether this record retracts the agent's earlier guess that its internet connection was
-    /// down. The agent does so when a manager has evidence to the contrary.
+    /// down. The agent retracts a guess when a manager has evidence that the connection works.
     pub overruled: bool,
 }
 

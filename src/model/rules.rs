@@ -66,12 +66,13 @@ pub struct Versioned<T> {
 /// An earlier value and the time at which it was replaced. Equal values can share one allocation.
 pub type Until<T> = (Wall, Arc<T>);
 
-/// The number of recent versions that [`Versioned::at`] limits its search to, if they reach back to
-/// the requested time.
+/// How many of the newest versions [`Versioned::at`] searches linearly before it falls back to a
+/// binary search.
 const LATEST_VERSIONS: usize = 12;
 
 impl<T> Versioned<T> {
-    /// Creates a history. `earlier` must be sorted by time.
+    /// Creates a versioned value from its current value, `now`, and its `earlier` values, which
+    /// must be sorted oldest first.
     pub fn new(now: T, earlier: Vec<Until<T>>) -> Versioned<T> {
         let earlier = if earlier.is_empty() { None } else { Some(earlier.into()) };
         Versioned { now, earlier }

@@ -60,7 +60,7 @@ pub struct Sample {
     /// Number of connection attempts, across all addresses and retries. For ping and DNS, it is the
     /// number of requests sent to the address that determined the result.
     pub tries: u32,
-    /// How late the probe started, in microseconds. Only recorded if above 100 ms.
+    /// How late the probe started, in microseconds. Delays below 100 ms are not recorded.
     pub late_us: u64,
     /// The resolved address that produced this result, if the target has a host name.
     pub addr: Option<Box<SocketAddr>>,
@@ -80,9 +80,10 @@ pub struct Phases {
     /// Time from the end of the TCP or TLS handshake to the first byte received. For ping and DNS,
     /// it is the round-trip time.
     pub first_byte: Option<u64>,
-    /// Time from the end of the TCP or TLS handshake to the end of the script.
+    /// Microseconds from the end of the TCP or TLS handshake to the end of the probe's send/expect
+    /// script.
     pub matched: Option<u64>,
-    /// Time spent closing the connection gracefully, after the result was determined.
+    /// Microseconds spent closing the connection gracefully, after the result was determined.
     pub close: Option<u64>,
 }
 
@@ -99,9 +100,10 @@ impl Sample {
             .is_some_and(|failure| heartbeat::is_waiting(failure.why, &failure.text))
     }
 
-    /// Returns whether the DNS lookup got no response from any name server. This is inferred from a
-    /// local (agent-side) failure with no completed lookup, so it is only meaningful for a target
-    /// with a host name.
+    /// Returns whether no name server responded when the target's host name was looked up.
+    ///
+    /// This is inferred from the probe having failed on the agent's side before a lookup completed.
+    /// The result is therefore meaningless for a target that is given as an IP address.
     pub fn is_unresolved(&self) -> bool {
         let is_local =
             self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);

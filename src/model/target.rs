@@ -87,10 +87,10 @@ impl Target {
 /// sooner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Recheck {
-    /// Time between the extra probes. Setting it to zero, or to the target's normal interval,
-    /// disables them.
+    /// Time between the extra probes that confirm a state change. Setting it to zero, or to the
+    /// target's normal interval, disables those probes.
     pub after: Duration,
-    /// Number of extra probes to run after a result that differs from the previous one.
+    /// The number of extra probes to run when a target's result differs from its previous result.
     pub times: u32,
 }
 

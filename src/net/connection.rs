@@ -146,10 +146,10 @@ fn seed() -> io::Result<[u8; 32]> {
 
 /// Decides whether a check passes its TLS step, given the certificate and the handshake's outcome.
 ///
-/// The server may require TLS features that this client doesn't support, so that the handshake
-/// can't be completed. The step still passes if the server's certificate was received and satisfies
-/// `rule`, and no later script step needs the connection (`is_last`). The exception is the
-/// `trusted` rule, which always requires a complete handshake.
+/// The handshake may fail because the server requires TLS features that this client doesn't
+/// support. The step then still passes if the server's certificate was received and satisfies
+/// `rule`, and this is the script's last step (`is_last`). The `trusted` rule is an exception: it
+/// always requires a complete handshake.
 pub(crate) fn evaluate_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,

@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use crate::model::Mono;
 
-/// Maximum number of trusted addresses that are remembered. This is enough for a large fleet.
+/// Maximum number of IP addresses that are remembered as having authenticated. This is enough for a
+/// large fleet.
 const TRUSTED_MAX: usize = 1000;
 /// How long a connection must be idle before a new one may evict it. Even a distant peer responds
 /// within this time.
@@ -23,7 +24,7 @@ const TRUSTED_MAX: usize = 1000;
 /// than the new connection's peer. Peers are identified by IP address.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// The slots that are in use, and the addresses that may use the reserved ones.
+/// Tracks which connection slots are in use, and which addresses may use the reserved slots.
 #[derive(Debug)]
 pub struct Slots {
     /// Number of unreserved slots, which any address may use.

@@ -34,8 +34,8 @@ pub struct TimedStream {
     /// The read timeout that was last set on the socket, cached to avoid a system call on every
     /// read.
     read_timeout: Duration,
-    /// The number of bytes that are guaranteed to fit in the socket's send buffer. Writing this
-    /// much can't block, so it needs no timeout.
+    /// The number of bytes that are guaranteed to fit in the socket's send buffer. A write of up to
+    /// this size can't block, so no write timeout is set for it.
     free_capacity: usize,
     has_set_nodelay: bool,
 }

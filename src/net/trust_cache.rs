@@ -28,7 +28,8 @@ struct Cache {
 }
 
 impl Cache {
-    /// Returns the cached result for a chain, unless the trust store has changed since.
+    /// Returns the cached result for the certificate chain with this `digest`. Returns `None` if
+    /// there is none, or if the trust store has changed since it was cached.
     fn get(&self, sources: &CaSources, digest: &[u8; 32]) -> Option<CertPath> {
         if self.sources != *sources {
             return None;

@@ -77,8 +77,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
     };
 
-    // Only TCP probes may report a connect time, because managers take a connect time of about a
-    // second as a sign that a SYN was lost and retransmitted.
+    // Clear the connect time unless the probe uses TCP, because managers interpret a connect time
+    // of about a second as a lost and retransmitted SYN.
     if !kind.uses_tcp() {
         sample.phases.connect = None;
     }

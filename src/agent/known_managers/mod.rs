@@ -1,12 +1,12 @@
 //! The managers that an agent knows, and the records that each has acknowledged.
 //!
-//! The list of managers is saved, but their cursors are not. A manager reports its cursors at the
-//! start of every session, because it may have been restored from a backup. Until it has done so,
-//! no record that it might need is deleted.
+//! The list of managers is saved, but their cursors (positions in the record stream) are not. A
+//! manager reports its cursors at the start of every session, because it may have been restored
+//! from a backup. Until it has done so, the agent keeps every record that the manager might need.
 //!
 //! Each manager has at most one session, identified by a serial number. A new connection from the
-//! same process replaces the old one, while another process with the same ID is refused. A peer
-//! with a read-only key can neither use the ID of a manager with full rights nor fill the whole
+//! same process replaces the old one, while another process with the same ID is refused. Peers with
+//! read-only keys can't use the ID of a manager with full rights, and can only take up part of the
 //! list.
 
 use std::collections::HashMap;
@@ -38,16 +38,16 @@ struct KnownManager {
     name: Name,
     /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
-    /// The number of the agent's run during which this manager first connected, counting from 1.
-    /// Earlier runs whose records have all been deleted are not reported to this manager.
+    /// The 1-based number of the agent run in which this manager first connected. The manager is
+    /// not told about an earlier run if all of that run's records have been deleted.
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
-    /// The points in the record stream after which this manager receives records under a new epoch
-    /// ID. Such a fork occurs when the agent's host is restored from a snapshot. See [`rollbacks`].
+    /// The points at which the record stream sent to this manager switches to a new epoch ID. Such
+    /// a fork is created when the agent's host is restored from a snapshot. See [`rollbacks`].
     forks: Vec<Fork>,
-    /// The manager's progress through the records of each epoch. There is one epoch per run of the
-    /// agent, plus one for each snapshot restore.
+    /// How far this manager has got in receiving the records of each epoch. A new epoch begins each
+    /// time the agent starts or is restored from a VM snapshot.
     cursors: HashMap<Epoch, Progress>,
     /// The serial number of the most recent session.
     last_serial: u64,
@@ -62,7 +62,7 @@ object_fields!(KnownManager: id, name, rights, since_run, has_left or false, for
 
 /// How far one epoch's records have been sent to a manager, and how far it has acknowledged them.
 struct Progress {
-    /// The serial number of the session that last updated this progress.
+    /// The serial number of the manager's session in which this entry was last updated.
     serial: u64,
     in_flight: InFlight,
 }
@@ -70,9 +70,9 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The number of the agent run to record as a new manager's first (its `since_run`). This is
-    /// normally the current run. It is 0 if the list of managers was lost, because a manager that
-    /// looks new may then have connected during any earlier run.
+    /// The run number to store as `since_run` when a manager connects for the first time. This is
+    /// normally the number of the agent's current run. It is 0 if the list of managers was lost,
+    /// because a manager that looks new may then have connected during any earlier run.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -82,11 +82,12 @@ pub struct KnownManagers {
 }
 
 impl KnownManagers {
-    /// Loads the list from `dir`. `run` is the ordinal number of the current run.
+    /// Loads the list of managers from `dir`. `run` is the 1-based number of the agent's current
+    /// run.
     ///
-    /// A corrupt file is renamed, and managers are added again as they connect. The first run
-    /// always creates the file, so that a later run can tell if it has been lost. After such a
-    /// loss, new managers get a `since_run` of 0, because they may have connected before.
+    /// A corrupt file is renamed, and managers are added again as they connect. The agent's first
+    /// run always creates the file, so a later run that finds no file knows that it was lost. After
+    /// such a loss, new managers get a `since_run` of 0, because they may have connected before.
     pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
         let path = dir.join("managers.json");
         let known = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
@@ -131,9 +132,9 @@ impl KnownManagers {
         }
         let is_unresponsive = now.since(known.last_contact).as_secs() >= IDLE_TIMEOUT_S;
         if rights > known.rights {
-            // The manager now uses a key with more rights. Discard the cursors that were reported
-            // with the read-only key: they are either outdated or came from an impostor using this
-            // manager's ID.
+            // The manager now uses a key with more rights. Discard the acknowledgement positions
+            // (`cursors`) that were reported with the read-only key, because they are either
+            // outdated or came from an impostor using this manager's ID.
             known.cursors.clear();
         } else if known.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
             let name = &known.name;
@@ -217,8 +218,10 @@ impl KnownManagers {
         }
     }
 
-    /// Handles a manager's `bye` message. If the manager first connected during this run of the
-    /// agent and never asked for records, it is forgotten, so that no records are retained for it.
+    /// Handles a manager's `bye` message.
+    ///
+    /// If the manager first connected after this agent process started and has never requested
+    /// records, it is removed from the list, so that no records are retained for it.
     pub fn handle_bye(&mut self, serial: u64) {
         self.known.retain(|known| {
             let is_new = known.since_run == self.since && known.cursors.is_empty();
@@ -240,9 +243,11 @@ impl KnownManagers {
         self.in_session(serial).is_some()
     }
 
-    /// Records that the session's manager has acknowledged `epoch` up to `seq`.
+    /// Records that the manager in session `serial` has acknowledged the records of `epoch` up to
+    /// `seq`.
     ///
-    /// The first report in a session can move the cursor backwards. Later ones only advance it.
+    /// The first acknowledgement in a session replaces the stored position, even if it is lower.
+    /// Later ones can only advance it.
     pub fn record_acknowledged(&mut self, serial: u64, epoch: Epoch, seq: u64) {
         self.update_cursor(serial, epoch, |in_flight| {
             in_flight.acknowledged = seq.max(in_flight.acknowledged);
@@ -255,8 +260,8 @@ impl KnownManagers {
         self.update_cursor(serial, epoch, |in_flight| in_flight.sent = seq);
     }
 
-    /// Applies `update` to the cursor for `epoch` of the manager in session `serial`. The cursor
-    /// tracks which records have been sent to that manager, and which it has acknowledged. A cursor
+    /// Applies `update` to the cursor that tracks which records of `epoch` have been sent to a
+    /// manager, and which it has acknowledged. `serial` identifies the manager's session. A cursor
     /// left over from an earlier session is first reset to zero.
     fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
@@ -278,9 +283,9 @@ impl KnownManagers {
 
     /// Returns the ranges of a run's records that were sent to managers but not yet acknowledged.
     ///
-    /// If the agent's VM was restored from a snapshot, the run may continue under a new epoch. The
-    /// list has an empty range at each such point, so that compaction doesn't merge records across
-    /// it.
+    /// If the agent's VM was restored from a snapshot, the run may have switched to a new epoch ID
+    /// partway through. The list contains an empty range at each switch, so that compaction doesn't
+    /// merge records across it.
     pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
         for known in &self.known {
@@ -303,8 +308,9 @@ impl KnownManagers {
         cursor.map_or(0, |cursor| cursor.in_flight.acknowledged)
     }
 
-    /// Splits `runs` at the forks of the manager in session `serial`. A fork is a point at which a
-    /// run continues under a new epoch, because the agent's VM was restored from a snapshot.
+    /// Splits `runs` at the forks that are recorded for one manager, which is identified by its
+    /// session's `serial` number. A fork is a point at which a run continues under a new epoch,
+    /// because the agent's VM was restored from a snapshot.
     pub fn parts(&self, serial: u64, runs: Vec<RunPart>) -> Vec<RunPart> {
         match self.in_session(serial) {
             Some(known) if !known.forks.is_empty() => {
@@ -321,8 +327,9 @@ impl KnownManagers {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
-    /// Returns the original epoch that `epoch` was forked from, and the sequence number of the last
-    /// record before the fork. Returns `(epoch, 0)` if `epoch` is not a fork.
+    /// Returns the epoch (agent run ID) from which `epoch` was originally forked, and the sequence
+    /// number of the last record before the fork. A fork gives a run's later records a new epoch
+    /// after the host is restored from a snapshot. Returns `(epoch, 0)` if `epoch` is not a fork.
     pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -352,7 +359,8 @@ impl KnownManagers {
         Ok(())
     }
 
-    /// Discards the saved forks of any agent run that is not in `runs`.
+    /// Discards the saved forks that belong to agent runs other than `runs`. A fork marks where a
+    /// run's records continue under a new epoch ID after the host was restored from a snapshot.
     pub fn retain_forks_of(&mut self, runs: &[RunPart]) {
         for known in &mut self.known {
             let all_forks = known.forks.clone();
@@ -363,9 +371,9 @@ impl KnownManagers {
         }
     }
 
-    /// Returns whether the manager in session `serial` may be missing records of `run`. Always
-    /// returns false for a run that ended before that manager first connected and has no records
-    /// left in the spool.
+    /// Returns whether the manager in session `serial` may be missing records of the agent run
+    /// `run`. Returns `false` if the run ended before that manager first connected and none of its
+    /// records are left in the spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
         let Some(known) = self.in_session(serial) else {
             return false;

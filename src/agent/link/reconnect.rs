@@ -21,9 +21,8 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// How often the agent checks whether to cut short its wait before reconnecting. It does so when
-/// its network has recovered, or when a connection attempt is needed to test whether the network
-/// works.
+/// While waiting to reconnect, how often the agent checks whether to retry early. It retries early
+/// if its network has recovered, or if a connection attempt is needed to test the network.
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
@@ -75,11 +74,11 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     }
 }
 
-/// Sleeps for `delay`, but returns early if the path monitor requests a query, which is an
-/// immediate attempt to reach the managers.
+/// Sleeps for `delay`, but returns early if the network monitor requests an immediate attempt to
+/// reach the managers (a "query").
 ///
-/// The monitor requests one when the agent's network has recovered, or to test the network.
-/// Reconnecting serves as a test, because even a refused connection shows that the network works.
+/// The monitor does so when the agent's network has recovered, or to test the network. Reconnecting
+/// serves as a test, because even a refused connection shows that the network works.
 fn sleep_until_queried(agent: &Agent, delay: Duration) {
     let until = clock::mono().after(delay);
     let queries = agent.prober.path_summary().queries;

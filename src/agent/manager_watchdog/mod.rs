@@ -25,8 +25,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// How long all managers must be disconnected before an alert is sent.
 const ALERT_AFTER: Duration = Duration::from_secs(300);
-/// How long this host must have been online before it sends an alert. This exceeds the 40 s that a
-/// manager may need to reconnect.
+/// How long this host must have been online before it alerts that no manager is connected. This
+/// exceeds the 40 s that a manager may need to reconnect.
 const ONLINE_FOR: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum delay before retrying a failed delivery.
@@ -60,10 +60,11 @@ impl AlertReceiver {
 /// Decides when to alert that no manager is connected.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// If an alert has been sent because no manager is connected, the time of the last contact with
-    /// one. Otherwise `None`.
+    /// The time of the last contact with a manager if a "no manager is connected" alert has been
+    /// sent, and `None` otherwise.
     notified: Option<Wall>,
-    /// The time since which this host has had a working network but no connected manager.
+    /// When this host's network was first seen to be working while no manager was connected. It is
+    /// `None` if the network is down, or if it hasn't been tested because no alert is imminent.
     online: Option<Mono>,
     /// The ID of a message whose delivery failed, and the time of the next attempt.
     failed: Option<(u64, Mono)>,
@@ -141,8 +142,9 @@ fn poll(
     let absence = now.since(last_contact);
     let due = watchdog.due(last_contact, now, || {
         let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
-        // Use only probe results from the second half of the manager's absence, because earlier
-        // ones may predate a network failure.
+        // To decide whether this host is online, use only probe results from the second half of the
+        // time since the last contact with a manager. Earlier results may predate a network
+        // failure.
         is_online(resolver, receiver, &targets, wall.before(absence / 2))
     });
     let Some(condition) = due else {
@@ -176,8 +178,9 @@ fn poll(
 
 /// Returns whether this host can reach other hosts.
 ///
-/// If the receiver is a webhook on another host, the test is a connection to that host. Otherwise
-/// it is whether any remote target has responded at or after `since`.
+/// If `receiver` is a webhook on another host, this tries to connect to that host. Otherwise, it
+/// checks whether any remote target has responded at or after `since`. If there are no remote
+/// targets, the host is assumed to be online.
 fn is_online(
     resolver: &Resolver,
     receiver: &AlertReceiver,

@@ -99,7 +99,8 @@ pub struct Check {
     pub critical: Option<Duration>,
     pub refused: PluginState,
     pub mismatch: PluginState,
-    /// The server name, if TLS is to be used.
+    /// The server name for the TLS handshake, or `None` for a connection without TLS. The name is
+    /// empty if there is none, as for a Unix socket.
     pub tls: Option<&'static str>,
     /// The warning and critical thresholds for the number of days until the certificate expires.
     pub days: Option<(u64, u64)>,
@@ -122,13 +123,14 @@ pub struct Expectation {
     pub texts: Vec<Word>,
     /// Whether a match must be at the start of the response.
     pub at_start: bool,
-    /// Whether all strings must match, rather than any one.
+    /// Whether the response must match all of the expected strings. If `false`, one match is
+    /// enough.
     pub all: bool,
 }
 
 impl Expectation {
-    /// Adds an expected string, and lets every string match anywhere in the response instead of
-    /// only at its start.
+    /// Adds `text` to the strings expected in the response. From then on, the strings may match
+    /// anywhere in the response, not only at its start.
     ///
     /// If the list holds only the protocol's single default string, `text` replaces that string.
     fn add(&mut self, text: Word) {
@@ -211,8 +213,10 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     Ok(Invocation::Check(Box::new(check)))
 }
 
-/// Returns the first line of [`SERVICES`] whose protocol name is a prefix of `name`, the plugin's
-/// name in uppercase. The protocol `TCP` is an exception, and must match exactly.
+/// Finds the line of [`SERVICES`] for the plugin called `name`, which must be in uppercase.
+///
+/// Returns the first line whose protocol is a prefix of `name`, except that `TCP` must match
+/// exactly.
 fn find_service(name: &str) -> Option<&'static str> {
     SERVICES.lines().find(|line| match line.split('|').next() {
         Some("TCP") => name == "TCP",
@@ -229,7 +233,7 @@ fn decode_field(field: &str) -> Option<Word> {
     Some(unescape(field.as_bytes(), true).leak())
 }
 
-/// Creates a check with the default settings in `service`, which is one line of [`SERVICES`].
+/// Creates a check with a service's default settings. `service` is one line of [`SERVICES`].
 fn default_check(service: &str, name: String) -> Check {
     let mut fields = service.split('|');
     let [_, port, tls, expect, quit, send] =

@@ -20,7 +20,7 @@ use crate::sys::clock;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit for the graceful close. It is short because it delays the plugin's output.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The response is evaluated after each chunk of this many bytes.
+/// The maximum number of bytes to append to the response before checking it for a match again.
 const CHUNK_BYTES: usize = 1024;
 /// Maximum number of bytes of a string to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
@@ -31,8 +31,7 @@ pub struct CheckResult {
     /// The response time, excluding any `--delay`.
     pub took: Duration,
     pub tls: Option<Tls>,
-    /// A server address that was tried but did not respond in time, so that another address was
-    /// tried next.
+    /// A server address that did not respond in time, causing the probe to try another one.
     pub slow: Option<SocketAddr>,
     /// Why the probe failed, or `None` on success. `--refuse` sets the plugin's exit status for
     /// [`FailureKind::Refused`], and `--mismatch` sets it for [`FailureKind::Mismatch`].
@@ -185,8 +184,9 @@ fn should_exchange(
 
     let failure = io_failure("TLS", &error);
     if failure.why != FailureKind::Unsupported {
-        // Report a failed handshake as `Closed`, so that the plugin's state is always CRITICAL.
-        // `--refuse` and `--mismatch` can override the state for `Refused` and `Mismatch`.
+        // Report a failed handshake as `Closed`, which is always CRITICAL. `Refused` and `Mismatch`
+        // are not suitable, because `--refuse` and `--mismatch` can change the state that they map
+        // to.
         return Err(Failure { why: FailureKind::Closed, ..failure });
     }
     let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
@@ -231,9 +231,9 @@ fn receive(
             let is_first = response.is_empty();
             response.extend_from_slice(part);
             let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
-                // As in `check_tcp`, stop matching the response once its length reaches
-                // `--maxbytes`. Regardless of the content, the check passes if the first chunk
-                // alone reached the limit, and fails otherwise.
+                // The response has reached `--maxbytes`. Mimic `check_tcp`, which then ignores the
+                // content: the check passes if the first chunk alone reached the limit, and fails
+                // otherwise.
                 Some(is_first)
             } else {
                 match check.wanted.evaluate(&response) {
@@ -269,8 +269,8 @@ fn timeout_message(check: &Check) -> String {
     format!("got nothing within {}", format_duration(check.timeout))
 }
 
-/// Builds the failure for an unexpected response. If any data was received, the failure is a
-/// mismatch. Otherwise it has the given reason and cause.
+/// Builds the failure for a response that is not the expected one. If `response` is empty, the
+/// failure has kind `why` and is described by `cause`. Otherwise, it is a mismatch.
 fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> Failure {
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();

@@ -28,10 +28,11 @@ impl Prober {
         true
     }
 
-    /// Schedules the next poll of a heartbeat and saves its state. Does nothing for other targets.
+    /// If `job` polled a heartbeat check, schedules its next poll and saves its state. Does nothing
+    /// for other kinds of target.
     ///
-    /// This must be called after `job` has finished. A running poll can't be rescheduled, so a
-    /// check-in that arrived during the poll is only detected here.
+    /// Call this after `job` has finished. A poll can't be rescheduled while it is running, so a
+    /// check-in that arrived during the poll is not detected until this call.
     pub(super) fn follow_up_heartbeat(&self, job: &Job) {
         let Some(hash) = job.target.kind.heartbeat().and_then(|heartbeat| heartbeat.secret_hash)
         else {

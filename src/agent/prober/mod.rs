@@ -41,8 +41,9 @@ const WORKERS_MAX: usize = 8192;
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
-/// How long the last free worker waits before it starts a probe that is due. If a busy worker
-/// finishes in that time, no new thread has to be spawned to keep a worker free.
+/// How long the last idle worker waits before starting a probe that is due. The pool spawns a
+/// thread whenever no worker is left idle, and this delay avoids that if a busy worker is about to
+/// finish.
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
 /// Delay before retrying after a thread could not be spawned.
 const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -82,20 +83,24 @@ struct PoolState {
     /// When the `path` thread, which monitors the agent's own network, will wake up unless it is
     /// notified earlier.
     path_wakes_at: Mono,
-    /// The targets that are probed at cached addresses because their latest DNS lookup failed.
+    /// The targets whose latest DNS lookup failed, and which are therefore probed using cached
+    /// addresses.
     unconfirmed: BTreeMap<Name, HostPort>,
 
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
-    /// Whether any probe has finished since a worker last waited for [`SPAWN_DELAY`]. The last free
-    /// worker waits that long before starting a probe, in the hope that a busy worker finishes and
-    /// no new thread is needed. It skips the wait if this is false.
+    /// Whether any probe has finished since a worker last waited for [`SPAWN_DELAY`].
+    ///
+    /// If `true`, the last free worker waits that long before starting a probe, because a busy
+    /// worker may finish in the meantime and make a new thread unnecessary. If `false`, it starts
+    /// the probe immediately.
     has_finished: bool,
     /// The lowest number of idle workers since `counted_at`.
     idle_min: usize,
     counted_at: Mono,
-    /// The number of workers that were never needed during the last [`SHRINK_AFTER`] period.
+    /// The number of workers that can be spared, based on the fewest that were idle at once during
+    /// the last [`SHRINK_AFTER`] period.
     surplus: usize,
     /// The earliest time at which to try spawning a thread again.
     grow_at: Mono,
@@ -107,7 +112,7 @@ struct PoolState {
 
 /// The prober's current load, and statistics since the agent started.
 pub struct Load {
-    /// The number of targets that this agent probes. (A row is one agent's view of one target.)
+    /// The number of targets that this agent probes.
     pub rows: usize,
     /// The number of worker threads.
     pub workers: usize,
@@ -120,7 +125,8 @@ pub struct Load {
 }
 
 impl PoolState {
-    /// Removes the calling worker from the pool if it is surplus, and returns whether it must exit.
+    /// Removes the calling worker from the pool if the pool has more idle workers than it needs.
+    /// Returns `true` if it was removed, in which case it must exit.
     fn take_surplus(&mut self, now: Mono) -> bool {
         if now.since(self.counted_at) >= SHRINK_AFTER {
             self.surplus = std::mem::replace(&mut self.idle_min, self.idle.len());
@@ -154,8 +160,8 @@ impl PoolState {
     /// Only the next two probes are considered.
     fn first_uncovered_tick(&mut self) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().enumerate() {
-            // Each earlier probe occupies one worker. This probe has a worker only if more than
-            // that many will be awake by `tick`.
+            // Each of the `earlier_ticks` probes that are due first needs a worker of its own. So
+            // if no more workers than that will be awake by `tick`, none is left for this probe.
             if self.awake_by(tick) <= earlier_ticks {
                 return Some(tick);
             }
@@ -289,8 +295,8 @@ impl Prober {
                 return Some(job);
             }
             skip_reason = SkipReason::Stall;
-            // Make sure that each of the next two scheduled probes has a worker that will wake in
-            // time for it. One worker is then still free while the other runs the first probe.
+            // Choose the wake-up time so that a worker is awake for each of the next two scheduled
+            // probes. That leaves one worker free while the other runs the first probe.
             let wakes_at = pool.first_uncovered_tick().unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
@@ -349,8 +355,9 @@ impl Prober {
 
     /// Handles the result of a probe.
     ///
-    /// The result is discarded if the target was removed or changed during the probe. That change
-    /// is already recorded, so managers would attribute the result to the new settings.
+    /// The result is discarded if the target was removed or reconfigured during the probe. The
+    /// record of that change has already been written, so managers would wrongly attribute the
+    /// result to the new settings.
     pub fn handle_result(&self, job: &Job, mut sample: Sample) {
         let mut pool = lock(&self.pool);
         pool.late.add(sample.late_us);
@@ -368,8 +375,8 @@ impl Prober {
     /// Retries the DNS lookups that have failed, and records which targets still rely on cached
     /// addresses.
     ///
-    /// Probes also retry lookups, but with a long interval it would take minutes to detect that
-    /// lookups keep failing, or that they work again.
+    /// Each probe also retries its own lookup. But if a target is probed rarely, it would take
+    /// minutes to notice that its lookups keep failing, or that they work again.
     pub(crate) fn recheck_names(&self) {
         let mut pool = lock(&self.pool);
         for (target, address) in std::mem::take(&mut pool.unconfirmed) {

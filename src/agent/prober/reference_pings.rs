@@ -26,7 +26,7 @@ impl RouteFile {
         RouteFile { path, saved }
     }
 
-    /// Saves `route` if it has changed. After a failure, the next call tries again.
+    /// Saves `route` to disk if it has changed. If saving fails, the next call tries again.
     fn update(&mut self, route: Option<Route>) {
         if route == self.saved {
             return;

@@ -33,11 +33,11 @@ pub(super) struct PendingFile {
 }
 
 impl PendingFile {
-    /// Recovers the probe results whose cause was still undecided when the agent was killed, and
-    /// writes them to the spool unchanged.
+    /// Recovers the unanswered probes that had not yet been blamed on either the target or the
+    /// agent's network when the agent was killed, and writes them to the spool unchanged.
     ///
-    /// If the host has rebooted since, the file is discarded: it is not fsynced and so may be
-    /// outdated, and its timestamps come from a different clock.
+    /// If the host has rebooted since, the saved probes are discarded. Their file is not fsynced
+    /// and so may be outdated, and their timestamps come from a different clock.
     pub fn restore(recorder: &Recorder) -> PendingFile {
         let path = recorder.spool.data.join("waiting");
         let lines = files::read_bounded(&path, FILE_BYTES_MAX).unwrap_or_default();
@@ -58,11 +58,12 @@ impl PendingFile {
 }
 
 impl Prober {
-    /// Saves the pending results, if they have changed since the last save. These are unanswered
-    /// probes that are held back until it is known whether the agent's own network is at fault.
+    /// Saves the pending probe results to disk if they have changed since the last save. A result
+    /// is pending if the probe was unanswered and it is not yet known whether the agent's own
+    /// network is at fault.
     ///
-    /// If another worker is already saving, this returns immediately and that worker picks up the
-    /// change.
+    /// If another worker is already saving, this returns immediately, and that worker saves the
+    /// change too.
     pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
         while pool.path.held_changes != pool.saved_changes {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
@@ -123,8 +124,8 @@ impl Prober {
             if !pool.schedule.is_new(index) {
                 continue;
             }
-            // The target was removed or changed, so the cause of its held-back failures can no
-            // longer be determined. Record them without attributing a cause.
+            // The target was removed or changed. Record any of its failures that were held back to
+            // determine their cause, because that cause can no longer be determined.
             for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
                 self.recorder.record_result(&job.target, sample, job.started);
             }
@@ -211,8 +212,8 @@ fn is_evidence(target: &Target) -> bool {
     !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
-/// If the probe was unanswered, marks in `sample` whether the agent's own network was at fault
-/// (`is_excused`). Other samples are left unchanged.
+/// Records in `sample` whether the target or the agent's own network is to blame for an unanswered
+/// probe. `is_excused` is true if the network is to blame. Does nothing for other samples.
 fn mark_cause(sample: &mut Sample, is_excused: bool) {
     if !sample.is_unresponsive() {
         return;

@@ -14,9 +14,10 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::InFlight;
 
-/// Maximum number of runs that the agent remembers. A full list takes about 70 KB, and the runs
-/// with the fewest records are forgotten first. Managers use the same limit for their list of runs
-/// whose records have been deleted.
+/// Maximum number of runs of the agent process to remember. Beyond this limit, the runs with the
+/// fewest records are dropped first. A full list takes about 70 KB.
+///
+/// Managers use the same limit for their list of runs whose records have been deleted.
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);
@@ -46,7 +47,7 @@ object_fields!(Run: epoch, order, last, left_over; in_flight);
 /// The agent's runs, as saved in `runs.json`.
 pub struct RunLog {
     path: PathBuf,
-    /// The runs, oldest first.
+    /// The agent's runs (one for each time it was started), oldest first.
     pub all: Vec<Run>,
     is_dirty: bool,
     save_at: Mono,
@@ -61,7 +62,7 @@ impl RunLog {
         Ok(RunLog { path, all: runs, is_dirty: false, save_at: clock::mono() })
     }
 
-    /// Returns the ordinal number for a new run.
+    /// Returns the ordinal number for a new run of the agent process.
     pub fn next_order(&self) -> u64 {
         self.all.last().map_or(1, |run| run.order + 1)
     }
@@ -94,7 +95,8 @@ impl RunLog {
         is_due
     }
 
-    /// Records that saving the list of runs failed, so that the save is retried immediately.
+    /// Marks the run log as unsaved after a failed write, and makes the next attempt due
+    /// immediately.
     pub fn mark_unsaved(&mut self) {
         self.is_dirty = true;
         self.save_at = Mono(0);

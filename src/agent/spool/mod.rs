@@ -45,8 +45,8 @@ pub const SYNC_EVERY: Duration = Duration::from_secs(1);
 /// The default maximum delay before a successful probe result is fsynced. It is longer than for
 /// other records, because each sync writes about 8 KiB and wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
-/// Once this many bytes are unsynced, even plain records (successful probe results) are synced
-/// within [`SYNC_EVERY`], instead of after their usual longer delay.
+/// The number of unsynced bytes at which successful probe results lose their usual longer sync
+/// delay, and are synced within [`SYNC_EVERY`] like other records.
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
 /// Delay between attempts to write to a failing disk.
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
@@ -82,7 +82,8 @@ pub struct Spool {
     pub data: PathBuf,
     /// The epoch of the current run.
     pub epoch: Epoch,
-    /// The ordinal number of the current run.
+    /// The position of the current run in the sequence of this agent's runs. Later runs have higher
+    /// numbers.
     pub order: u64,
     options: SpoolOptions,
     #[cfg(test)]
@@ -94,7 +95,8 @@ pub struct Spool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunPart {
     pub order: u64,
-    /// The records that can be sent. The range is empty if they have been deleted.
+    /// The sequence numbers of the records that are available to send. The range is empty if the
+    /// records have been deleted.
     pub range: EpochRange,
 }
 
@@ -105,8 +107,8 @@ impl RunPart {
 }
 
 impl Spool {
-    /// Opens the spool in the data directory, begins a new run, and starts the writer and sync
-    /// threads.
+    /// Opens the spool in the data directory, begins a new epoch for the records of this process,
+    /// and starts the writer and sync threads.
     pub fn open(data: &Path, agent: Id, options: SpoolOptions) -> Result<Arc<Spool>> {
         let dir = &data.join("spool");
         files::ensure_dir(dir)?;
@@ -218,16 +220,17 @@ impl Spool {
             return Ok(());
         }
         if follower.next <= durable {
-            // The record was synced to disk, but its segment file is gone. If this epoch (one run
-            // of the agent) still has other segments, assume that another program removed the file.
-            // Otherwise assume that the agent itself deleted all of the epoch's segments.
+            // The next record was synced to disk, but its segment file is gone. If other segments
+            // from the same epoch (one run of the agent) remain, assume that another program
+            // removed the file. Otherwise, assume that the agent itself deleted the whole epoch.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
             let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
         } else {
             let queue = lock(&self.queue);
-            // The record may have been written to the segment file since `written` was read. In
-            // that case, skip the in-memory queue: the next call reads the record from the file.
+            // Check `written` again under the lock, because the record may have been written to the
+            // segment file in the meantime. If so, skip the in-memory queue, and let the next call
+            // read the record from the file.
             if follower.next > queue.written {
                 follower.read_lines(queue.lines.as_bytes(), until, bytes, now, out);
             }
@@ -324,11 +327,13 @@ impl Spool {
         Ok(())
     }
 
-    /// Schedules a sync for the records written so far, unless an earlier one is scheduled.
+    /// Schedules an fsync of the records written so far, unless one is already scheduled for an
+    /// earlier time.
     fn schedule_sync(&self, appender: &Appender, is_urgent: bool) {
         let mut queue = lock(&self.queue);
-        // Don't delay the first sync, because it also saves the last sequence numbers of the
-        // agent's earlier runs. Until then, the loss of their files would go unnoticed.
+        // Don't delay the first sync, because it also saves the last sequence number of each
+        // earlier run of the agent. Those numbers are needed to detect that an earlier run's files
+        // have been lost.
         let is_first = queue.durable == 0;
         let is_pressing = is_first || queue.disk_error.is_some() || queue.count > QUEUE_MAX / 2;
         let pause = match appender.unsynced_bytes {
@@ -367,8 +372,8 @@ impl Spool {
         let mut appender = lock(&self.appender);
         match appender.end_sync(job) {
             Ok(true) => {}
-            // Ignore this sync, because a write has failed meanwhile and the synced segments were
-            // abandoned.
+            // A write failed while this sync was running, and the segments that it covered were
+            // abandoned. Ignore its result.
             Ok(false) => return,
             Err(error) => return self.handle_disk_error(&mut appender, &error),
         }
@@ -383,8 +388,8 @@ impl Spool {
         }
         drop(queue);
         self.wake_writer.notify_one();
-        // Save the run's last sequence number first, because it is recorded nowhere else once the
-        // run's files are deleted.
+        // Save the run's last sequence number before `keep_within_limit` can delete the run's
+        // files, which are the only other place where it is recorded.
         self.save_run_end(last);
         if job.has_fresh {
             lock(&self.room).create_reserves();
@@ -392,8 +397,8 @@ impl Spool {
         self.keep_within_limit(last);
     }
 
-    /// Records the last durable sequence number of this run, and saves the list of runs if a save
-    /// is due.
+    /// Records the last sequence number that this agent process has stored durably. Also saves the
+    /// run log, which holds this number for every run of the agent, if a save is due.
     fn save_run_end(&self, last: u64) {
         let mut runs = lock(&self.runs);
         runs.record_last_seq(self.epoch, self.order, last);

@@ -44,12 +44,13 @@ pub struct Queue {
     pub disk_error: Option<String>,
     /// When to try the disk again after a failure.
     retry_at: Mono,
-    /// The error from the last attempt to save the list of runs, if it failed.
+    /// The error from the last attempt to save the run log (the list of the agent's runs), or
+    /// `None` if it succeeded.
     pub unsaved: Option<String>,
-    /// If the newest records were dropped because the queue is full, their sequence numbers and the
-    /// time at which the first one was dropped.
+    /// The range of the newest records that were dropped because the queue is full, and when the
+    /// first of them was dropped. `None` unless the queue is overflowing.
     overflow: Option<(SeqSpan, Wall)>,
-    /// The number of records dropped during this run because the queue was full.
+    /// The number of records dropped since the agent started because the queue was full.
     pub dropped: u64,
 }
 
@@ -122,7 +123,8 @@ impl Queue {
         (part, is_urgent)
     }
 
-    /// Marks all records that are not durable as unwritten, after a failed write or sync.
+    /// Marks every record that has not been synced to disk as needing to be written again. Call
+    /// this after a failed write or sync.
     pub fn mark_unwritten(&mut self) {
         self.written = self.durable;
         self.written_bytes = 0;
@@ -151,7 +153,8 @@ impl Queue {
         }
     }
 
-    /// Returns the number and the total size of the lines up to record `last`.
+    /// Returns the number of queued lines up to and including sequence number `last`, and their
+    /// total size in bytes.
     fn lines_through(&self, last: u64) -> (usize, usize) {
         let mut count = 0;
         let mut bytes = 0;
@@ -170,13 +173,14 @@ impl Queue {
     }
 }
 
-/// Returns the range of sequence numbers that a queued line covers.
+/// Returns the range of sequence numbers covered by `line`, a serialized record from the queue.
 pub fn span_of(line: &str) -> SeqSpan {
     record::span(line.as_bytes()).expect("the queue holds only valid lines")
 }
 
-/// Returns `lines`, preceded by a gap record if they don't directly follow record `last`. Any
-/// missing records were removed from the queue because every manager already has them.
+/// Returns `lines`, with a gap record prepended if there are records missing between sequence
+/// number `last` and the first line. Records can be missing because the queue drops them once every
+/// manager has them.
 pub fn with_leading_gap(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {

@@ -1,14 +1,16 @@
 //! Enforces the spool's size limit, and keeps records safe while the disk is full.
 //!
-//! Above the limit, the oldest successful results are compacted into summaries. If that is not
-//! enough, the oldest segments are dropped.
+//! When the spool exceeds its limit, the oldest successful results are compacted into summaries. If
+//! that is not enough, the oldest segment files are deleted.
 //!
-//! If other programs fill the disk, the stored records are kept, and new records wait in memory. To
-//! preserve the new records across a restart, a summary of them is periodically written to a
+//! If other programs fill the disk, the stored records are kept, and new records wait in memory. So
+//! that the new records survive a restart, a summary of them is periodically written to a
 //! **reserve**: a file that was preallocated while there was space. At the next start, the reserve
-//! becomes a segment. Older records are deleted only if even the summary doesn't fit. If no reserve
-//! is available, they are not deleted during the first hour of the run, so that a crash loop
-//! doesn't delete a segment on every start.
+//! becomes a segment.
+//!
+//! Stored records are deleted to make room only if even the summary doesn't fit. If there is no
+//! reserve, nothing is deleted for this purpose in the first hour after the agent starts, so that a
+//! crash loop doesn't delete a segment on every start.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,12 +32,12 @@ use crate::sys::log;
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// The number of reserve files. These are preallocated so that a summary of new records can be
-/// saved even when the disk is full. Each run of the agent that ends while the disk is full uses up
-/// one.
+/// The number of reserve files, which are preallocated so that a summary of new records can be
+/// saved even when the disk is full. One file is used up each time the agent exits while the disk
+/// is full.
 const RESERVES: usize = 4;
-/// Maximum size of a preallocated reserve file. Each file is a quarter of the segment size, capped
-/// at this value.
+/// Maximum size of a reserve file, which is preallocated for use when the disk is full. A reserve
+/// file is a quarter of the segment size, up to this limit.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
 /// Minimum delay between writes to a reserve file, which is preallocated for use when the disk is
 /// full. To reduce wear on flash storage, the delay after a large write is longer: one second for
@@ -47,9 +49,10 @@ const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records to make room on a full disk. Other programs may
 /// take the freed space, so deleting without a pause could empty the spool for no gain.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
-/// The terminator that is written after the records in a preallocated reserve file. The file is
-/// overwritten in place, so the tail of an older line may follow the terminator. Because the
-/// terminator looks like the start of a header line, readers skip that whole line instead of
+/// The marker that is written after the last record in a preallocated reserve file.
+///
+/// The file is overwritten in place, so the tail of an older line may follow the marker. The marker
+/// looks like the start of a header line, which makes readers skip the whole line instead of
 /// counting it as damaged.
 const END: &str = "{\"base\":";
 
@@ -58,17 +61,19 @@ pub(super) struct SpaceLimits {
     data: PathBuf,
     /// Maximum size of all segments, in bytes.
     limit: u64,
-    /// The size at which a segment is closed.
+    /// The size in bytes at which a segment file is closed and a new one is started.
     pub segment_bytes: u64,
-    /// The preallocated file that this run writes to while the disk is full, or `None` if it has
-    /// not needed one yet.
+    /// The preallocated file that this agent process writes to while the disk is full, or `None` if
+    /// it has not needed one yet.
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
-    /// The end of the grace period after startup. Until then, a full disk doesn't cause old records
-    /// to be deleted merely because there is no preallocated reserve file to write to. Without this
-    /// period, an agent in a crash loop would delete a segment on every start, because restarting
-    /// resets the timer that spaces out deletions (`next_sacrifice`).
+    /// The end of the grace period after startup.
+    ///
+    /// If the disk is full and there is no preallocated reserve file to write to, old records are
+    /// normally deleted to make room. That doesn't happen during the grace period. Otherwise, an
+    /// agent in a crash loop would delete a segment on every start, because a restart resets the
+    /// timer that rate-limits deletions (`next_sacrifice`).
     grace_until: Mono,
 }
 
@@ -94,8 +99,9 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
     recovered
 }
 
-/// Returns the header of the reserve file at `path` if the file holds the only copy of some
-/// records. That is the case if its records go beyond the last segment of the same run.
+/// Returns the header of the preallocated reserve file at `path`, if the file contains records that
+/// exist nowhere else. These are records that come after the last one in the segments of the same
+/// agent run.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
@@ -109,12 +115,12 @@ fn is_blank(path: &Path) -> bool {
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
 }
 
-/// Overwrites a whole reserve file with filler. If the write fails, the file is not used again
-/// until the agent restarts.
+/// Overwrites the whole of a reserve file (a file preallocated for when the disk is full) with
+/// filler. If the write fails, the file is not used again until the agent restarts.
 ///
-/// A partial erase would not be enough. A later run could write a shorter summary to the file, and
-/// since records don't identify their run, the leftover lines would be mistaken for that run's
-/// records.
+/// A partial erase would not be enough. A later run of the agent could write a shorter summary to
+/// the file, and since records don't identify their run, the leftover lines would be mistaken for
+/// that run's records.
 fn erase(path: &Path) {
     let Some(stamp) = files::stamp(path) else {
         return;
@@ -192,12 +198,13 @@ impl Spool {
         }
     }
 
-    /// Writes a summary of the queued records to the preallocated reserve file. If the queue is
-    /// more than half full, the summary also replaces the queued records.
+    /// Writes a summary of the queued records to the reserve file, which is preallocated for use
+    /// when the disk is full. If the queue is more than half full, the summary also replaces the
+    /// queued records.
     ///
-    /// Returns true if there is no need to free disk space: the summary fit in the file, and the
-    /// queue is now at most half full. During the grace period after startup (until `grace_until`),
-    /// a missing reserve file is treated as if the summary had fit.
+    /// Returns `true` if there is no need to free disk space, because the summary fit in the file
+    /// and the queue is now at most half full. Shortly after startup (until `grace_until`), the
+    /// summary is considered to fit even if there is no reserve file.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -296,8 +303,8 @@ impl Spool {
         Ok(true)
     }
 
-    /// Compacts a segment by replacing its ordinary results with summary records. Records that a
-    /// manager has been sent but has not acknowledged are left as they are.
+    /// Compacts a segment by replacing its ordinary results with summary records. Records that were
+    /// sent to a manager but not yet acknowledged are left unchanged.
     ///
     /// Segments can overlap after a failed sync. `edges` holds the points at which other segments
     /// start or end within this one. No summary spans such a point, because a reader may switch
@@ -305,9 +312,9 @@ impl Spool {
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
         boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
-        // Pass 0 so that `compact` keeps a target's successful probes before and after an isolated
-        // failure in the same summary entry. This saves space, but loses the exact time at which
-        // the target recovered.
+        // Pass 0 for `singles`, so that an isolated failure never splits a target's successful
+        // probes into two summary entries. This saves space, but loses the exact time at which the
+        // target recovered.
         let text = compact(segment, &boundaries, 0);
         if let Some(text) = &text {
             if self.merge_summary(segment, text).unwrap_or(false) {
@@ -315,9 +322,9 @@ impl Spool {
             }
             shrink(&segment.path, text)?;
         }
-        // Mark the segment as compacted even if it couldn't be read or didn't shrink, so that it
-        // gets dropped rather than retried. After a write error we don't get here, so that segment
-        // stays unmarked and is retried after the next successful sync.
+        // Mark the segment as compacted even if it couldn't be read or didn't shrink, so that it is
+        // deleted instead of being compacted again. A write error returns early above, which leaves
+        // the segment unmarked, to be retried after the next successful sync.
         lock(&self.index).mark_compacted(segment, text.as_deref())
     }
 }

@@ -14,9 +14,10 @@ pub struct PrimeField<const N: usize> {
     prime: Number<N>,
     /// `-1 / prime` modulo 2^64.
     inverse: u64,
-    /// `R` modulo the prime, which is 1 in Montgomery form.
+    /// The number 1 in Montgomery form, which is the Montgomery radix `R` modulo the prime.
     pub one: Number<N>,
-    /// `R * R` modulo the prime. Multiplying by it converts a number to Montgomery form.
+    /// `R * R` modulo the prime, where `R` is the Montgomery radix. Multiplying a number by this
+    /// value converts it to Montgomery form.
     square: Number<N>,
 }
 

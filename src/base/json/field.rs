@@ -74,7 +74,8 @@ fn read_field<T: Field>(value: Option<Value<'_>>, key: &str) -> Result<T, String
     }
 }
 
-/// Formats an error about the field `key`. An empty `text` means that the field is missing.
+/// Prefixes the error message `text` with the field name `key`. An empty `text` means that the
+/// field is missing.
 fn field_error(key: &str, text: &str) -> String {
     if text.is_empty() { format!("{key} is missing") } else { format!("{key}: {text}") }
 }

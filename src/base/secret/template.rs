@@ -56,7 +56,8 @@ impl Template {
         self.parts().iter().any(|part| matches!(part, Part::Variable(_)))
     }
 
-    /// Returns text that is safe to display: the variable references, or `***` if there are none.
+    /// Returns a form that is safe to display. It contains only the `${NAME}` variable references,
+    /// or is `***` if there are none.
     pub(crate) fn redacted(&self) -> String {
         let mut text = String::new();
         for part in self.parts() {

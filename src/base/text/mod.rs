@@ -11,7 +11,7 @@ pub mod table;
 
 use std::borrow::{Borrow, Cow};
 
-/// Maximum length in bytes of a word for which [`closest_match`] suggests a spelling.
+/// Maximum length in bytes of a word for which [`closest_match`] suggests a correction.
 const HINT_LEN_MAX: usize = 40;
 
 /// Quotation marks and invisible characters that often surround pasted text.

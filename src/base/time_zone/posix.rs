@@ -95,16 +95,16 @@ impl Rule {
 }
 
 impl Transition {
-    /// Returns when this transition occurs in `year`, in the local time that applies just before
-    /// it.
+    /// Returns when this transition occurs in `year`, as seconds since 1970 in the local time that
+    /// applies just before the transition.
     fn local(&self, year: i64) -> i64 {
         let first = match self.week {
             0 => days_from_civil(year, self.month, self.day),
             5 => days_from_civil(year, self.month + 1, 1) - 7,
             week => days_from_civil(year, self.month, 1) + (week - 1) * 7,
         };
-        // Count the days until the requested weekday. The 4 accounts for 1970-01-01 being a
-        // Thursday.
+        // Count the days from `first` to the requested weekday. Subtract 4 because day 0
+        // (1970-01-01) was a Thursday, which is weekday 4.
         let day = if self.week == 0 { 0 } else { (self.day - first - 4).rem_euclid(7) };
         (first + day) * DAY_S + self.time
     }

@@ -29,7 +29,7 @@ use crate::model::{Name, Wall};
 const OTHER_AGENTS: &str = "others";
 /// Maximum number of targets listed by name for one cause.
 const TARGETS_NAMED_MAX: usize = 20;
-/// Maximum number of incidents that one event describes.
+/// Maximum number of incidents that are described in one alert event. The rest are only counted.
 const INCIDENTS_NAMED_MAX: usize = 5;
 
 /// A problem that was reported to a receiver: one agent can't check a set of targets, all for the
@@ -68,7 +68,8 @@ pub(super) struct AgentReview {
 #[derive(Debug, Default)]
 pub(super) struct Review {
     pub agents: BTreeMap<Name, AgentReview>,
-    /// Whether the stored incidents were modified and must be saved, even if no message is sent.
+    /// Whether the list of open incidents was modified, in which case it must be saved even if no
+    /// message is sent.
     pub has_edited: bool,
     /// When the next "target can't be checked" alert is due.
     pub next_at: Option<Wall>,
@@ -141,8 +142,8 @@ fn unreported<'s, 'a>(
 }
 
 impl Incident {
-    /// Opens one incident for the targets in `spots`, which an agent can't check. `spots` must not
-    /// be empty, and all its entries must have the same agent and cause.
+    /// Opens a single incident for a set of targets that an agent can't check. `spots` has one
+    /// entry per target. It must not be empty, and all entries must have the same agent and cause.
     fn open(spots: &[&BlindSpot<'_>], now: Wall) -> Incident {
         let first = spots[0];
         // Skip new targets whose first result is not overdue yet, because they may be healthy.
@@ -168,8 +169,8 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns the time by which all of the incident's unmuted targets could be checked again, or
-    /// `None` if the incident is still open.
+    /// Returns when the last of the incident's targets became checkable again, ignoring muted and
+    /// removed targets. Returns `None` if the incident is still open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
@@ -198,15 +199,16 @@ impl AgentReview {
         self.has_opened() || !self.ended.is_empty()
     }
 
-    /// Returns the incidents that remain open, the new ones first.
+    /// Returns the open incidents, with the newly opened ones first.
     pub fn open(&self) -> impl Iterator<Item = &Incident> {
         self.opened.iter().chain(&self.ongoing)
     }
 
-    /// Returns the agent's condition: `Trouble` if it has an open incident, and `Fine` otherwise.
+    /// Returns `Trouble` if the agent has an open incident (a set of targets that it can't check),
+    /// and `Fine` otherwise.
     ///
-    /// Returns `None` instead of `Trouble` if there is nothing to announce, because all affected
-    /// targets are muted and no incident has just opened or ended.
+    /// Returns `None` instead of `Trouble` if all affected targets are muted and no incident has
+    /// just opened or ended, because there is then nothing to announce.
     pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();

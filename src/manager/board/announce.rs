@@ -42,7 +42,7 @@ pub(super) enum SubjectIndex {
 }
 
 impl SubjectIndex {
-    /// Returns the target concerned, or `None` for an agent.
+    /// Returns the target that this subject refers to, or `None` if the subject is an agent.
     pub fn target(self) -> Option<TargetNo> {
         match self {
             SubjectIndex::Target(target)
@@ -72,8 +72,8 @@ pub(super) struct AnnouncedTarget {
     pub announced: Option<TimedCondition>,
     /// The last announced condition of the target's TLS certificate.
     pub certificate: Option<TimedCondition>,
-    /// What was last announced about whether the target has a partial outage, such as being down
-    /// for only some of its agents.
+    /// The last announced partial-outage condition of the target. An example of a partial outage is
+    /// a target that is down for only some of its agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
@@ -83,17 +83,20 @@ pub(super) struct AnnouncedTarget {
     pub muted: Option<Cause>,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
     pub held_since: Option<Wall>,
-    /// The most recent finished outages, in order of discovery.
+    /// The most recent finished outages, in the order in which the manager learned of them.
     pub finished_outages: Vec<FinishedOutage>,
-    /// Whether the target has not been evaluated since the fleet was loaded.
+    /// Whether the target is still awaiting its first evaluation since the fleet was loaded.
     ///
-    /// Past outages found in the first evaluation trigger no notification, because they may be
-    /// spurious. For example, once an agent is removed its successful results no longer count, so
-    /// the target can appear to have been down.
+    /// Past outages found in that evaluation trigger no notification, because they may be spurious.
+    /// For example, once an agent is removed, its successful results no longer count, so the target
+    /// can appear to have been down.
     pub is_new: bool,
-    /// When the target's state became stale or unknown, or `None` if the state is known.
+    /// When the target became stale (no recent results) or unknown (inconclusive results). `None`
+    /// while it is in any other state, or is a heartbeat that is still waiting for its first
+    /// check-in.
     pub lost_at: Option<Wall>,
-    /// When the target's state last changed from stale or unknown to known. Zero means never.
+    /// When the target last returned to a known state after being stale or unknown, or `Wall(0)` if
+    /// it never has.
     pub visible_at: Wall,
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
@@ -104,7 +107,7 @@ pub(super) struct AnnouncedTarget {
 }
 
 impl Board {
-    /// Emits an event if `current` differs from the condition last announced for the subject.
+    /// Emits an event if `current` differs from the last condition that was announced for `what`.
     ///
     /// Does nothing if `current` is `None`, which means that the condition is not known.
     pub(super) fn announce(
@@ -125,8 +128,8 @@ impl Board {
         }
         let previous = announced.replace(current);
 
-        // Don't emit an event if the first known condition is healthy, unless the subject is an
-        // agent.
+        // Don't emit an event for a subject that starts out healthy. Agents are the exception:
+        // their first condition is always announced.
         let is_agent = matches!(what, SubjectIndex::Agent(_));
         if previous.is_none() && current.condition == Condition::Fine && !is_agent {
             return;
@@ -194,7 +197,8 @@ impl Board {
         target_state(self.plan.targets[target].rules.now.down_when, states)
     }
 
-    /// Returns whether the manager has just started and is still waiting for first reports.
+    /// Returns whether the manager started recently and is still waiting for some agent's first
+    /// report on a target.
     pub fn has_just_started(&self, now: Wall) -> bool {
         let mut rows = RowNo::all(&self.rows);
         now.since(self.started_at) < REPORTS_WITHIN
@@ -220,8 +224,9 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the anchors of `row`'s agent, which are the targets that test its uplink. The list
-    /// is empty for a heartbeat check, whose failures are not suppressed by an uplink outage.
+    /// Returns the anchors (the targets that test an agent's uplink) for the agent of the
+    /// agent-target pair `row`. Returns an empty list if `row` is a heartbeat check, because an
+    /// uplink outage doesn't suppress heartbeat failures.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -234,29 +239,31 @@ impl Board {
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.timelines.row(row).state() {
             State::Stale => false,
-            // If the state is still unknown, count the pair as being probed only if its latest
-            // probe failed. It may then be down, but have too few failures so far to confirm it.
+            // If the state is still unknown, count this agent-target pair only if its latest probe
+            // failed. In that case the target may be down, with too few failures so far to confirm
+            // it.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
         });
         is_probed && !rows.clone().any(|row| self.rows[row].last_success_at >= since)
     }
 
-    /// Updates the state of an agent's uplink.
+    /// Updates whether an agent's uplink is considered down.
     ///
-    /// The uplink is down if all of the targets that test it are down. If there are no such
-    /// targets, the agent's own report is used. Once down, the uplink stays down until it is known
-    /// to be up.
+    /// The uplink is down if all of the agent's anchors (the targets configured to test it) are
+    /// down. If the agent has no anchors, its own report of its network state is used. An uplink
+    /// that is down stays down until there is evidence that it is up.
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
-            // When the agent lost its network, according to its own report. `Wall(0)` means that
-            // the network is up, and `None` means that its state is unknown.
+            // Use the agent's own report. `offline` is the time at which its network went down,
+            // `Some(Wall(0))` if the network is up, or `None` if that is unknown.
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {
-            // Use the timelines as measured. Those from `FleetTimelines::row` mask failures while
-            // the uplink is down, so they depend on the state that is being computed here.
+            // Use the raw timelines rather than `FleetTimelines::row`. That method masks failures
+            // while the uplink is down, so its result depends on the uplink state that is being
+            // computed here.
             let mut states = anchors.iter().map(|row| self.timelines.measured[*row].state());
             let is_up = states.any(|state| state.is_responding() == Some(true));
             (is_up, self.timelines.uplink_down(agent))
@@ -283,8 +290,8 @@ impl Board {
         if let Some(since) = latest_warning(certificate, warning_days, now) {
             return Some(Condition::Certificate.since(since));
         }
-        // Report no problem if the certificate is valid, or if warnings are disabled by a warning
-        // period of zero days.
+        // Report no problem if the certificate is valid, or if the user has disabled certificate
+        // warnings by setting `cert_days` to 0.
         if certificate.flaw.is_none() || warning_days == Some(0) {
             return Some(Condition::Fine.since(now));
         }
@@ -311,7 +318,8 @@ impl Board {
         }
     }
 
-    /// Returns the agent-target pairs of `target` whose state matches `condition`.
+    /// Returns the per-agent state of `target` for each agent whose results are consistent with
+    /// `condition`.
     pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {

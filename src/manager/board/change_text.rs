@@ -1,6 +1,7 @@
-//! Describes a change in one line for the log, the live view and notifications.
+//! Describes a state change in one line, for the log, the live view and notifications.
 //!
-//! For example: `db down from attic (1 of 2): refused`.
+//! For example, `db down from attic (1 of 2): refused` says that the target `db` is down as seen by
+//! `attic`, one of its two agents.
 
 use std::borrow::Borrow;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use crate::model::{Rules, Wall};
 
 /// Maximum number of agents or targets listed by name in one description.
 pub const MAX_LISTED_NAMES: usize = 4;
-/// Maximum number of names listed in a message about targets that can't be checked.
+/// Maximum number of targets that are named in the message that an agent can't check them.
 const LOST_MAX: usize = 20;
 
 impl Board {

@@ -23,15 +23,16 @@ use crate::manager::silences::{Cause, Muted};
 use crate::model::Wall;
 use crate::model::maintenance::Pattern;
 
-/// The pending work for future evaluation rounds, and the sets of targets that have problems.
+/// Tracks which targets need to be re-evaluated and when, and which ones currently have problems.
 #[derive(Debug, Default)]
 pub(super) struct DirtySet {
     /// The agent-target pairs whose state may have changed, without duplicates.
     rows: Vec<RowNo>,
-    /// The targets that the next round must evaluate, even if none of their per-agent states has
+    /// The targets to re-evaluate in the next evaluation round, even if no agent's view of them has
     /// changed.
     targets: BTreeSet<TargetNo>,
-    /// One timer per row, set to the earliest time at which the row's last result can become stale.
+    /// One timer per agent-target pair, set to the earliest time at which the pair's last result
+    /// can become out of date.
     stale: BTreeSet<(Wall, RowNo)>,
     /// For each target, when to re-evaluate it because a certificate expiry warning or the
     /// announcement of a partial outage becomes due.
@@ -42,7 +43,7 @@ pub(super) struct DirtySet {
     /// The targets that have an announced problem, including certificate problems and partial
     /// outages.
     pub failing: BTreeSet<TargetNo>,
-    /// The targets that the manager has lost track of, because their state is stale or unknown.
+    /// The targets whose state is unknown, or whose latest results are too old to rely on.
     pub lost: BTreeSet<TargetNo>,
 }
 
@@ -106,8 +107,9 @@ impl Board {
             }
         }
 
-        // A staleness timer would fire too early if its row has received a newer result since it
-        // was set. Reschedule such timers until the first one in the queue is accurate.
+        // Each staleness timer fires when the next result of an agent-target pair is overdue. If a
+        // result has arrived since the timer was set, it would fire too early. Reschedule such
+        // timers until the earliest one in the queue is accurate.
         while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
             row.stale_timer_at = Wall(0);
@@ -218,7 +220,8 @@ impl Board {
         targets
     }
 
-    /// Updates which targets and agents are muted, if the set of active mutes has changed.
+    /// Updates which targets and agents are muted, if the active silences or maintenance windows
+    /// have changed.
     fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
         let open = muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
         if self.dirty.muted.as_ref() != Some(&open) {

@@ -18,8 +18,8 @@ use crate::model::{Name, Wall};
 const GAPS_MAX: usize = 256;
 
 impl Board {
-    /// Updates a target's gaps: the parts of its outages that don't count as downtime, such as
-    /// unmeasured time and excluded maintenance windows.
+    /// Recomputes which parts of a target's outages don't count as downtime, such as periods
+    /// without results and maintenance windows that are excluded from uptime.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         let timeline = self.timelines.target(target);
         let known = &self.targets[target].gaps;
@@ -30,8 +30,8 @@ impl Board {
             timeline.changes.iter().find(|(_, state)| state.is_responding().is_some());
         let Some((first_result, _)) = first_result else { return };
 
-        // The timeline is complete from `horizon` on, so recompute the gaps after that point.
-        // Results that arrived late may have filled some of them.
+        // Recompute the periods without measurements from `horizon` on, where the timeline is
+        // complete. Results that arrived late may have filled some of these gaps.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in known.iter().filter(|gap| gap.from < horizon) {
@@ -53,16 +53,16 @@ impl Board {
         }
     }
 
-    /// Returns how many milliseconds of `span` are excluded from `target`'s downtime, because they
-    /// were unmeasured or fell in an excluded maintenance window.
+    /// Returns how many milliseconds of `span` don't count as downtime for `target`, because its
+    /// state was unknown or it was in a maintenance window that is excluded from uptime.
     pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
         let Some(target) = self.plan.target_index(target) else { return 0 };
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// If `change` ends a down or slow period, sets its `uncounted_ms` to the total length of the
-    /// gaps in that period. A gap is time that doesn't count as downtime, because it was not
-    /// measured or fell in a maintenance window that is excluded from uptime.
+    /// If `change` ends a down or slow period, sets its `uncounted_ms` to the part of that period
+    /// that doesn't count as downtime. This is the time without measurements, plus the time in
+    /// maintenance windows that are excluded from uptime.
     pub(super) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return change };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
@@ -79,7 +79,7 @@ fn is_problem(state: State) -> bool {
     matches!(state, State::Down | State::Slow)
 }
 
-/// Returns the periods in which the target's state was unknown and its last known state was down or
+/// Returns the periods in which the target's state was unknown after it had last been seen down or
 /// slow.
 fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();

@@ -27,8 +27,8 @@ use crate::model::{Name, Wall};
 pub const EVENTS_MAX: usize = 200;
 /// Maximum number of finished outages kept per target.
 const ENDED_MAX: usize = 64;
-/// How long to wait, after one agent has connected, for other agents to connect and deliver their
-/// backlogs.
+/// How long after one agent connects to keep waiting for the other agents, which may be about to
+/// connect and deliver older results.
 const OTHERS_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum number of finished outages kept in total for targets that have left the fleet.
 const REMOVED_OUTAGES_MAX: usize = 1_000;
@@ -44,7 +44,7 @@ pub struct Event {
     pub at: Wall,
     /// A one-line description. It may contain untrusted text and must be escaped for display.
     pub text: String,
-    /// The change that the event announces, or `None` for an informational event.
+    /// The state change that this event reports, or `None` if the event is only informational.
     pub change: Option<Change>,
 }
 
@@ -59,15 +59,15 @@ pub struct SavedAnnouncements {
     pub targets: Vec<TargetState>,
     /// The most recent finished outages of each target.
     pub outages: Vec<(Name, FinishedOutage)>,
-    /// The sequence number of the last finished outage.
+    /// The sequence number that was most recently assigned to a finished outage.
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The time of the fleet file edit from which the saved target names were taken. If targets
-    /// were renamed after that edit, the names must be updated when the state is restored.
+    /// The time of the latest fleet file edit when this state was saved. If later edits have
+    /// renamed targets, the saved names must be updated when the state is restored.
     pub named_at: Option<Wall>,
-    /// The parts of each target's outages that don't count as downtime, as `(start, end)` pairs.
-    /// These are periods in which its state was unknown, and maintenance windows that are excluded
+    /// The parts of outages that don't count as downtime, as `(target, (start, end))`. These are
+    /// periods in which the target's state was unknown, and maintenance windows that are excluded
     /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
 }
@@ -93,8 +93,8 @@ impl Board {
 
     /// Returns the recent events and announced conditions, to be saved for [`Board::from_saved`].
     pub fn saved_announcements(&self) -> SavedAnnouncements {
-        // Start from the state that was loaded at startup, so that it isn't lost if no fleet has
-        // been set yet.
+        // Start from the announcements that were loaded from disk at startup. They would otherwise
+        // be lost if this is called before a fleet has been loaded.
         let mut saved = self.saved_state.clone().unwrap_or_default();
         saved.events = self.events_after(0);
         saved.ended = self.ended;
@@ -198,7 +198,7 @@ impl Board {
         self.events.iter().skip(skip).cloned().collect()
     }
 
-    /// Adds an informational event, which announces no change of condition.
+    /// Adds an informational event, which is not about a change in the state of a target or agent.
     pub fn log_event(&mut self, text: String, now: Wall) {
         self.push_event(text, None, now);
     }
@@ -223,12 +223,12 @@ impl Board {
         self.events.push_back(Arc::new(Event { no, at, text, change }));
     }
 
-    /// Moves the end of a target's latest finished outage to an earlier time if new results show
-    /// that the target recovered sooner.
+    /// Corrects the end time of a target's latest finished outage if new results show that the
+    /// target recovered earlier.
     ///
-    /// The first agent to confirm a recovery is not always the first one that saw it, for example
-    /// when probes were backing off. The correction ensures that a notification still delayed by
-    /// `group_wait` states the same duration as the report.
+    /// This can happen because the first agent to confirm a recovery is not always the first one
+    /// that saw it, for example when probes were backing off. With the correction, a notification
+    /// that is still delayed by `group_wait` states the same outage duration as the uptime report.
     pub(super) fn correct_last_recovery(&mut self, target: TargetNo) {
         let known = &mut self.targets[target];
         let Some(recorded) = known.finished_outages.last_mut() else { return };
@@ -277,8 +277,8 @@ impl Board {
     /// - It was already announced.
     /// - It triggers no notification.
     fn is_certain(&self, target: TargetNo, outage: &Span, now: Wall) -> bool {
-        // Treat an outage at the very start of the timeline as incomplete, because it may have
-        // begun earlier.
+        // If the outage starts at the very beginning of the timeline, treat its start time as
+        // unknown, because it may have begun earlier.
         let has_beginning = self.timelines.target(target).changes[0].0 < outage.from;
         let down_since = self.targets[target].announced_down();
         (has_beginning && !self.has_backlog(target, now))
@@ -286,9 +286,9 @@ impl Board {
             || self.is_suppressed(target, outage)
     }
 
-    /// Returns whether an outage should trigger no notification. This is the case if the target was
-    /// flapping, or if this is its first evaluation since the fleet was loaded
-    /// ([`AnnouncedTarget::is_new`]).
+    /// Returns whether notifications about `outage` should be suppressed. That is the case if the
+    /// target was flapping just before the outage, or if the target is being evaluated for the
+    /// first time since the fleet was loaded ([`AnnouncedTarget::is_new`]).
     fn is_suppressed(&self, target: TargetNo, outage: &Span) -> bool {
         self.targets[target].is_new || self.timelines.target(target).flapped_before(outage.from)
     }
@@ -315,8 +315,8 @@ impl Board {
         outages.push(ended);
     }
 
-    /// If the target has recovered from its announced outage but is already down again, announces
-    /// that recovery.
+    /// Announces the end of the target's last announced outage, if the target has recovered but has
+    /// already gone down again.
     pub(super) fn announce_previous_recovery(&mut self, target: TargetNo, now: Wall) {
         let timeline = self.timelines.target(target);
         if timeline.state() != State::Down || timeline.flapping(now).is_some() {
@@ -337,8 +337,8 @@ impl Board {
     }
 
     /// Returns whether older results for the target may still arrive. This is the case while one of
-    /// its agents is delivering a backlog. It is also the case shortly after one of them connects,
-    /// because the others may be about to connect with backlogs of their own.
+    /// its agents is delivering a backlog. It is also the case shortly after an agent connects,
+    /// because the target's other agents may be about to connect with backlogs of their own.
     fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
         let mut agents = self.plan.rows_of(target).map(|row| &self.agents[self.plan.agents[row]]);
         agents.any(|agent| match &agent.link {
@@ -356,14 +356,16 @@ impl Board {
 }
 
 impl AnnouncedTarget {
-    /// Returns the start of the announced outage, or `None` if the target is not announced as down.
+    /// Returns when the target went down, or `None` unless its last announced condition is `Down`.
     pub(super) fn announced_down(&self) -> Option<Wall> {
         self.announced.filter(|fact| fact.condition == Condition::Down).map(|fact| fact.since)
     }
 
-    /// Returns whether an outage counts as already recorded, because it overlaps one in
-    /// `finished_outages`. If that list is full, an outage older than its entries also counts,
-    /// because it may have been dropped from the list.
+    /// Returns whether `outage` has already been recorded, meaning that it overlaps an entry in
+    /// `finished_outages`.
+    ///
+    /// If that list is full, this also returns `true` for an outage that is older than all of its
+    /// entries, because the outage may have been dropped from the list.
     fn has_recorded(&self, outage: &Span) -> bool {
         let is_full = self.finished_outages.len() == ENDED_MAX;
         (is_full && outage.until <= self.finished_outages[0].until)

@@ -3,8 +3,8 @@
 //! An agent that has no gateway or ISP router to ping assumes that its connection is down when
 //! several addresses stop responding together. If an agent at another location sees the same
 //! targets fail while both agents stay connected to the manager, the targets are at fault instead.
-//! The manager notifies the agent rather than correcting its results afterwards, so that a stored
-//! result never has to be reinterpreted.
+//! The manager then tells the agent that it was wrong. It doesn't correct the agent's results
+//! afterwards, so a stored result never has to be reinterpreted.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ const SHARED_MIN: usize = 2;
 /// How often to check whether results from other agents disprove an agent's suspicion that its
 /// internet connection is down.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// How often to repeat the message that tells an agent that its internet connection works. The
-/// agent trusts that message only for a limited time.
+/// How often the manager repeats its message to an agent that wrongly suspects that its internet
+/// connection is down. The agent trusts each message only for a limited time.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
 /// How long to delay announcing a suspected outage of an agent's internet connection, so that
 /// agents at other locations can disprove it.
@@ -89,9 +89,9 @@ impl Board {
 
     /// Returns the internet outage that an agent suspects, if any.
     ///
-    /// An agent stops reporting a suspected outage once the manager has told it that its connection
-    /// works. That overruled suspicion is still returned while the agent has no router to ping, so
-    /// that the manager keeps reviewing it and repeating its message.
+    /// Once the manager has told an agent that its connection works, the agent stops reporting the
+    /// outage. This function keeps returning that outage for as long as the agent has no router to
+    /// ping, so that the manager keeps checking its conclusion and repeating it to the agent.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {
@@ -102,8 +102,9 @@ impl Board {
         Some(Guess { since, ..agent.guess.unwrap_or(new) })
     }
 
-    /// Returns whether to delay announcing that an agent has lost its network, because the agent
-    /// only suspects the outage and another agent's results may soon disprove it.
+    /// Returns whether to delay announcing that an agent has lost its network. The announcement is
+    /// delayed if the agent only suspects the outage, and another agent's results may soon disprove
+    /// it.
     pub(super) fn awaits_witness(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         if agent.guessed_since(now).is_none() || agent.has_condition(Condition::UplinkDown) {
@@ -124,11 +125,11 @@ impl Board {
         })
     }
 
-    /// Returns whether an agent at another location confirms this agent's failures. It does if most
-    /// of the failing targets that it also probes fail for it too, and there are at least
-    /// `SHARED_MIN` such shared failures.
+    /// Returns whether an agent at another location confirms this agent's failures.
     ///
-    /// Only results that arrived after `since` count, because they prove that the other agent
+    /// Of the targets that are failing for this agent, only those that both agents probe are
+    /// compared. Most of them, and at least `SHARED_MIN`, must be failing for the other agent too.
+    /// Only results that arrived after `since` are used, because they prove that the other agent
     /// stayed connected.
     fn has_witness(&self, index: AgentNo, since: Wall) -> bool {
         let mut lost = vec![0; self.agents.len()];

@@ -20,7 +20,7 @@ pub(crate) const AWAY_AFTER: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LinkState {
     pub connected: bool,
-    /// When the agent connected or disconnected.
+    /// When the agent last connected or disconnected.
     pub since: Wall,
     /// The last connection error while disconnected, or empty if there has been none.
     pub last_error: String,
@@ -28,11 +28,13 @@ pub struct LinkState {
     pub last_seen: Option<Wall>,
     /// The addresses of the latest connection. The built-in agent has none.
     pub(crate) origin: Option<Origin>,
-    /// The agent's clock minus the manager's, as measured in this session.
+    /// How many milliseconds the agent's clock is ahead of the manager's, as measured in this
+    /// session.
     pub clock_offset_ms: Option<i64>,
     /// The number of stored records that the manager has yet to fetch from the agent.
     pub to_fetch: u64,
-    /// The epoch and sequence number of the newest record that the agent had when it connected.
+    /// The end of the agent's backlog: the position (epoch and sequence number) of the newest
+    /// record that it had when it connected.
     pub(crate) backlog_end: Option<(Epoch, u64)>,
     /// The number of records in the agent's on-disk spool, including those already fetched.
     pub held: u64,
@@ -52,11 +54,11 @@ pub struct LinkState {
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.
     pub path: Option<PathState>,
-    /// Why and since when the manager has been unable to store the agent's results, as a message
-    /// for the user. `None` if storage works.
+    /// A message for the user that says since when the manager has been unable to store the agent's
+    /// results, and why. `None` if storage works.
     pub unstored: Option<String>,
     /// The number of targets whose host names can't be resolved, including those that are still
-    /// probed at a cached address.
+    /// being probed using a cached address.
     pub unresolved: u64,
     /// The targets whose host names can't be resolved, but that the agent still probes at cached
     /// addresses. The list may be truncated.
@@ -111,8 +113,8 @@ impl LinkState {
         Some(text)
     }
 
-    /// Describes any limitation of the agent's results for `target`, as a phrase that completes
-    /// "agent NAME ...".
+    /// Describes why the agent can't check `target` exactly as configured, or returns `None` if it
+    /// can. The text is worded to follow "agent NAME".
     pub(crate) fn caveat_for(&self, target: &Name) -> Option<String> {
         if self.connected && self.stale.contains(target) {
             return Some("cannot resolve the name, and probes its last known address".to_string());

@@ -63,10 +63,10 @@ pub(super) struct LiveRow {
     pub agent: Name,
     /// The target as configured in the fleet file.
     pub target: Target,
-    /// The timeline built from the agent's records.
+    /// The target's state over time, as computed from this agent's records.
     pub timeline: RowTimeline,
-    /// A provisional timeline that also includes the agent's latest results. It exists only while
-    /// the agent is still delivering older records.
+    /// A provisional timeline that includes the agent's newest results. It exists only while the
+    /// agent is still delivering a backlog of older records.
     present: Option<Box<RowTimeline>>,
     /// The most recent result.
     pub last: Option<RowResult>,
@@ -75,7 +75,8 @@ pub(super) struct LiveRow {
     /// The scope (such as private or public) of the address that the target's host name last
     /// resolved to.
     resolved_scope: Option<AddressScope>,
-    /// A warning that the agent attached to its successful results. The text is untrusted.
+    /// A caveat that the agent reported about this target's successful results, such as a redirect
+    /// that was not followed. The text is untrusted.
     pub note: Option<Box<str>>,
     /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,
@@ -137,7 +138,8 @@ impl LiveRow {
         [&mut self.timeline].into_iter().chain(self.present.as_deref_mut())
     }
 
-    /// Applies one of the agent's records. `at` is on the manager's clock.
+    /// Updates the state of this agent-target pair with one of the agent's records. `at` is the
+    /// record's time on the manager's clock.
     pub fn apply_record(&mut self, at: Wall, record: RowRecord) {
         if matches!(record, RowRecord::Began { .. }) {
             self.note = None;
@@ -175,8 +177,8 @@ impl LiveRow {
         }
     }
 
-    /// Stores a result's certificate. Also stores its latency and error, unless a newer result is
-    /// already known.
+    /// Stores the certificate from `sample`. Also stores the sample's latency and error, unless the
+    /// agent has already reported a newer result.
     pub fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
             self.resolved_scope = Some(AddressScope::classify(addr.ip(), |_| false));
@@ -225,7 +227,8 @@ impl LiveRow {
             Some(last) if (began..finding.at).contains(&last.at) => {
                 (count_intervals(finding.at.since(last.at), interval), finding.at)
             }
-            // Count one result per interval since `began`, plus the result at `began` itself.
+            // Assume that there was one result at `began`, and one more for each probe interval
+            // since.
             _ => (count_intervals(finding.at.since(began), interval).saturating_add(1), began),
         };
         let streak = Streak {
@@ -253,8 +256,9 @@ impl LiveRow {
     fn set_last(&mut self, result: RowResult) {
         let was_waiting = self.is_waiting();
         self.last = Some(result);
-        // Force a re-evaluation when a heartbeat check starts or stops waiting for its job's first
-        // check-in. Its state is unknown in both cases, so the timeline may show no change.
+        // Force a re-evaluation when a heartbeat target starts or stops waiting for its job's first
+        // check-in. The target's state can be unknown both before and after, so the timeline alone
+        // may not reveal the change.
         if self.is_waiting() != was_waiting {
             self.mark_changed();
         }
@@ -324,26 +328,27 @@ impl LiveRow {
         }
     }
 
-    /// Prepares the row for a full re-evaluation by marking its timelines as changed. Also clears
-    /// its dirty flag and its staleness timer, so that the row can be queued and the timer set
-    /// again.
+    /// Prepares this agent-target pair for a full re-evaluation by marking its timelines as
+    /// changed. Also clears its dirty flag and its staleness timer, so that the pair can be queued
+    /// and the timer can be set again.
     pub fn invalidate(&mut self) {
         self.mark_changed();
         self.is_dirty = false;
         self.stale_timer_at = Wall(0);
     }
 
-    /// Returns when the target becomes stale for this agent, unless another result arrives first.
+    /// Returns when this agent's latest result for the target becomes too old to use, unless
+    /// another result arrives first.
     pub fn stale_at(&self) -> Wall {
         let interval = self.current().interval.max(self.target.interval);
         let after = stale_after(interval) + Duration::from_millis(1);
         self.last_seen.map_or(self.created_at, |seen| seen.after(after))
     }
 
-    /// Returns the time at which the last result becomes stale, and records that a timer is set for
-    /// it. The caller must add that timer to the queue.
+    /// Returns the time at which the latest result will be too old to use, and notes that a timer
+    /// is set for that time. The caller must add the timer to the queue.
     ///
-    /// Returns `None` if the result is already stale or a pending timer will fire in time.
+    /// Returns `None` if the result is already too old, or if an existing timer will fire by then.
     pub fn arm_stale_timer(&mut self, now: Wall) -> Option<Wall> {
         let stale_at = self.stale_at();
         let has_timer = self.stale_timer_at > now && self.stale_timer_at <= stale_at;
@@ -362,8 +367,8 @@ impl LiveRow {
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         let changed = std::mem::take(&mut timeline.changed);
         let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        // Always rebuild a timeline that is or was stale, because a late result can move the start
-        // of the stale period.
+        // Skip the rebuild only if nothing has changed and the results are not stale, either now or
+        // at the previous call. A result that arrives late can move the start of a stale period.
         if !changed && !was_stale && !is_stale {
             return None;
         }
@@ -374,7 +379,8 @@ impl LiveRow {
         Some(timeline.finish())
     }
 
-    /// Returns when `state` began or, if `state` is `Stale`, when the last result arrived.
+    /// Returns when `state` began. For `Stale`, this is the time of the last result. For `Unknown`,
+    /// it is always `None`.
     pub fn since(&self, state: State, timeline: &Timeline) -> Option<Wall> {
         match state {
             State::Stale => self.last_seen,

@@ -93,7 +93,7 @@ struct LiveAgent {
     matcher: Matcher,
     /// Routes each of the agent's records to the targets that it concerns.
     records: RecordRouter,
-    /// The epoch and sequence number of the most recently received record.
+    /// The epoch (agent run) and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
     /// The epoch and sequence number of the last record in the agent's backlog, or `None` once that
     /// record has arrived.
@@ -121,7 +121,8 @@ pub struct Board {
     agent_nos: HashMap<Name, AgentNo>,
     /// One entry per agent-target pair, sorted by target name and then by agent name.
     rows: Vec<LiveRow>,
-    /// What has been announced about each target. The targets are sorted by name, as in `plan`.
+    /// The announced state of each target, sorted by target name. This is the same order as in
+    /// `plan`.
     targets: Vec<AnnouncedTarget>,
     /// The targets that no agent probes, sorted by name.
     unassigned: Vec<UnassignedTarget>,
@@ -130,11 +131,11 @@ pub struct Board {
     dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
-    /// Finished outages are numbered as they are reported, and this is the last number used. Muted
-    /// and suppressed outages get no number.
+    /// The sequence number of the most recently reported finished outage. Muted and suppressed
+    /// outages are not numbered.
     ended: u64,
-    /// The state that was saved before a restart, if any. It is kept here until the first fleet is
-    /// set.
+    /// The announcements that were saved before a restart, if any. They are kept here until the
+    /// first fleet configuration is applied.
     saved_state: Option<SavedAnnouncements>,
     catalogue: Arc<Catalogue>,
     /// Finished outages of removed targets, kept so that they are not announced again if the target
@@ -143,7 +144,8 @@ pub struct Board {
     /// Whether stored results are still being replayed. Evaluation is paused meanwhile, so that
     /// nothing is decided from partial data.
     pub is_loading_history: bool,
-    /// The condition of each alert receiver and export, if known, and the reason if it is failing.
+    /// For each alert receiver and export: its condition (`None` if unknown) and, if it is failing,
+    /// the reason.
     pub receivers: BTreeMap<Subject, (Option<TimedCondition>, String)>,
     /// The manager's name, or `None` while the manager is not storing incoming results.
     pub storing_manager: Option<Name>,
@@ -151,20 +153,21 @@ pub struct Board {
     zone: Zone,
     /// The time zones of the groups that have their own.
     group_zones: HashMap<Name, Zone>,
-    /// When the board first received a fleet configuration, or zero if it has not received one yet.
+    /// When the first fleet configuration was applied, or zero if none has been applied yet.
     started_at: Wall,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// The arrival time of the last conclusive result (one that shows a target to be up or down),
-    /// and the shortest probe interval among the targets that are producing such results. Together,
-    /// they determine when the next result is overdue.
+    /// The values that determine when the next result is overdue: the arrival time of the last
+    /// conclusive result, and the shortest probe interval of the targets that produce such results.
+    /// A result is conclusive if it shows a target to be up or down.
     last_usable_result: (Wall, Duration),
     /// Whether the records come from a replay of stored history instead of from live agents.
     pub(crate) is_rehearsal: bool,
-    /// The time before which the timelines are incomplete.
+    /// The time from which the stored history was replayed. The timelines are incomplete before
+    /// this time.
     replayed_from: Wall,
-    /// Whether any target's `gaps` (the parts of its outages that don't count as downtime) have
-    /// changed since the result of [`Board::saved_announcements`] was last written to disk.
+    /// Whether any target's `gaps` have changed since [`Board::saved_announcements`] was last
+    /// written to disk. A gap is a part of an outage that doesn't count as downtime.
     pub(crate) has_unsaved_gaps: bool,
 }
 
@@ -212,8 +215,8 @@ impl Board {
         }
     }
 
-    /// Resets the last received sequence number of `epoch` to `seq`. Without this, an agent that
-    /// was restored from a snapshot would have its latest results ignored as outdated.
+    /// Resets the last sequence number received from the agent in `epoch` to `seq`. Otherwise,
+    /// after an agent is restored from a snapshot, its new results would be ignored as outdated.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
         let Some(agent) = self.agent_mut(name) else { return };
         if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
@@ -239,8 +242,9 @@ impl Board {
             let row = &mut self.rows[row];
             row.reported = true;
             if connected {
-                // Treat the record as current even if the agent's clock is wrong, because a live
-                // record shows that the target is being probed right now.
+                // Use the arrival time rather than the record's timestamp, because the agent's
+                // clock may be wrong. A live record shows that the target is being probed right
+                // now.
                 row.last_seen = row.last_seen.max(Some(now));
             }
         }
@@ -256,8 +260,8 @@ impl Board {
     /// Applies a record from an agent. The record need not be recent, and may come from the stored
     /// history.
     ///
-    /// If the record is a probe result, returns the index of its row. Returns `None` for a result
-    /// from a backlog if newer results are already known.
+    /// If the record is a probe result, returns the index of its agent-target pair. Returns `None`
+    /// for a result from a backlog if newer results have already arrived.
     pub fn replay_record(
         &mut self,
         name: &Name,
@@ -329,8 +333,8 @@ impl Board {
         }
     }
 
-    /// Starts the timelines of `agent` at `since`, the time from which its history is about to be
-    /// replayed.
+    /// Sets the start of the agent's timelines to `since`. Call this before replaying the agent's
+    /// history from that time.
     pub fn set_replay_start(&mut self, agent: &Name, since: Wall) {
         self.replayed_from = self.replayed_from.max(since);
         self.update_rows_of(agent, |row| row.timeline.set_start(since));
@@ -358,8 +362,8 @@ impl Board {
         }
     }
 
-    /// Returns the state of each target as this agent sees it, to be saved for
-    /// [`Board::restore_row`].
+    /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved
+    /// so that [`Board::restore_row`] can restore them after a restart.
     pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
         self.rows
             .iter()

@@ -10,7 +10,8 @@ use crate::base::units::AddressScope;
 pub(crate) struct Origin {
     agent: IpAddr,
     manager: IpAddr,
-    /// Whether the agent reports a different address for itself, which means that it is behind NAT.
+    /// Whether the agent is behind NAT, because the address that it reports for itself differs from
+    /// the one that the manager sees.
     is_translated: bool,
 }
 
@@ -41,7 +42,8 @@ impl Origin {
         Some(Origin::new(socket.peer_addr().ok()?.ip(), socket.local_addr().ok()?.ip(), reported))
     }
 
-    /// Returns whether the agent connects through NAT or from a public address.
+    /// Returns whether the agent connects from outside the manager's network, that is, through NAT
+    /// or from a public address.
     pub fn is_outside(self) -> bool {
         let scope = AddressScope::classify(self.agent, |ip| ip == self.manager);
         // Treat an IPv6 agent in the manager's subnet as local, because with IPv6 even hosts on the

@@ -14,17 +14,17 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
 
-/// How long agents must disagree before a partial outage is announced.
+/// How long agents must disagree about whether a target is up before a partial outage is announced.
 pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
 
 impl Board {
     /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
     /// seeing different certificates.
     ///
-    /// The first return value says whether there is a partial outage, or is `None` if that is not
-    /// known. A disagreement between the agents only counts once it has lasted for
-    /// [`PARTIAL_OUTAGE_DELAY`]. During that delay, the second value is the time at which the delay
-    /// ends.
+    /// Returns `(condition, delay_end)`. `condition` says whether there is a partial outage, and is
+    /// `None` if that can't be determined. A disagreement between the agents is ignored until it
+    /// has lasted for [`PARTIAL_OUTAGE_DELAY`]. While this delay is running, `delay_end` is the
+    /// time at which it ends.
     pub(super) fn evaluate_partial_outage(
         &mut self,
         target: TargetNo,
@@ -61,10 +61,11 @@ impl Board {
         (Some(condition.since(since)), (due > now).then_some(due))
     }
 
-    /// Returns what was last announced about whether the target has a partial outage (is down for
-    /// only some of its agents). Returns `None` if the current results no longer confirm that
-    /// announcement, for example because the agent that could not reach the target has
-    /// disconnected.
+    /// Returns the target's last announced partial-outage status. In a partial outage, the target
+    /// is down for only some of its agents.
+    ///
+    /// Returns `None` if the current results no longer confirm that status, for example because the
+    /// agent that could not reach the target has disconnected.
     pub(super) fn confirmed_partial_outage(&self, target: TargetNo) -> Option<TimedCondition> {
         let fact = self.targets[target].partial_outage?;
         if self.timelines.target(target).state().is_responding() != Some(true) {
@@ -90,9 +91,9 @@ impl Board {
         )
     }
 
-    /// Returns the target's rows (one per agent) whose certificate differs from the reference
-    /// certificate. The reference is the one seen by the first agent that can connect to the
-    /// target.
+    /// Returns the agent-target pairs whose agent sees a different certificate for `target` than
+    /// the first agent does. Only agents that can connect to the target and have seen a certificate
+    /// are considered.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
@@ -101,8 +102,8 @@ impl Board {
     }
 }
 
-/// Returns whether an agent that has no current result for a target may still be unable to reach
-/// it.
+/// Returns whether a target may still be down for an agent that has no current result for it. `row`
+/// is the target's timeline as seen by that agent.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
         // After a restart, some agents report later than others. Until this agent reports, assume

@@ -14,8 +14,8 @@ use crate::model::{self, Name, Wall};
 impl Board {
     /// Applies a new fleet configuration.
     ///
-    /// An agent keeps its state as long as its name is unchanged. A target also keeps its state
-    /// when it is renamed.
+    /// An agent's state is kept only if its name is unchanged, whereas a target's state survives a
+    /// rename.
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
         if self.started_at == Wall(0) {
             self.started_at = now;
@@ -90,7 +90,8 @@ impl Board {
     }
 
     /// Sorts and indexes the agent-target pairs, rebuilds the list of targets, and schedules a full
-    /// evaluation. Targets in `known` keep their state.
+    /// evaluation. `known` holds the state of the previous targets, which is carried over to those
+    /// that are still in the fleet.
     fn rebuild_targets(&mut self, fleet: &Fleet, mut known: HashMap<Name, AnnouncedTarget>) {
         self.rows.shrink_to_fit();
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));

@@ -25,20 +25,22 @@ pub const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// asleep or paused.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 
-/// Runs evaluation rounds and tracks when the next one is due.
+/// Schedules and runs evaluation rounds, each of which re-evaluates the targets and agents that
+/// have changed.
 #[derive(Debug, Default)]
 pub struct Rounds {
     /// When the alert receivers must next check for changes, even without new events.
     observe_at: Wall,
-    /// When the previous round took place.
+    /// When the previous evaluation round ran.
     previous: Option<Wall>,
 }
 
 impl Rounds {
-    /// Runs one evaluation round and returns whether it produced new events.
+    /// Re-evaluates the targets and agents that have changed, and returns whether that produced new
+    /// events.
     ///
-    /// The `observe` callback shows the current state to all alert receivers, and returns the
-    /// earliest of their deadlines.
+    /// The `observe` callback must pass the current state to all alert receivers, and return the
+    /// earliest time at which any of them needs to run again.
     pub fn run_round(
         &mut self,
         board: &mut Board,

@@ -13,12 +13,13 @@ use crate::model::{Name, Target};
 /// How much an alert receiver may see of an agent's problems.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VisibleTrouble {
-    /// The receiver is subscribed to all of the agent's targets, and gets the full message.
+    /// The alert receiver is subscribed to all of the agent's targets, so it gets the unfiltered
+    /// message about the agent.
     All,
-    /// The receiver is subscribed to only some of the agent's targets, and gets this description,
-    /// which omits the other targets.
+    /// The receiver is subscribed to only some of the agent's targets. The string describes the
+    /// problem without mentioning the other targets.
     Restricted(String),
-    /// No problem affects the receiver's targets.
+    /// The agent has no problem that affects the targets to which the alert receiver is subscribed.
     Unaffected,
 }
 
@@ -41,7 +42,8 @@ impl Board {
     }
 }
 
-/// Returns a copy of `link` that refers to no targets other than the `selected` ones.
+/// Returns a copy of an agent's connection state (`link`), restricted to the problems that concern
+/// the `selected` targets.
 fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) -> LinkState {
     let mut restricted = link.clone();
     if let Some(reason) = &mut restricted.rejected {
@@ -49,17 +51,17 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent counts all targets whose host names can't be resolved (`unresolved`), but may name
-    // only some of them (`stale`). Assume that any selected target with a host name could be among
-    // the rest.
+    // The agent reports the number of targets whose host names can't be resolved (`unresolved`),
+    // but may list only some of them (`stale`). Assume that any selected target with a host name
+    // could be one of the unlisted ones.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(named.count() as u64);
 
-    // `limitations` lists the targets that the agent can't check as configured. Drop it unless it
-    // includes a selected target. Other targets can stay in the list, because the alert receiver
-    // redacts their names later.
+    // `limitations` lists the targets that the agent can't check as configured. Discard the list if
+    // none of them is in `selected`. Otherwise keep the whole list, which is safe because the names
+    // of unselected targets are redacted later.
     restricted.limitations.take_if(|limitations| {
         selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
     });

@@ -1,8 +1,9 @@
-//! Tracks blind spots: targets that have no state because no agent delivers usable results.
+//! Tracks blind spots: targets whose state is unknown because no agent delivers usable results for
+//! them.
 //!
-//! A stale or unknown target is neither up nor down, so it would never trigger an outage alert.
-//! This module records when each target loses and regains its state, and collects the evidence from
-//! which [`diagnose`] determines the cause and the grace period before it is reported.
+//! Such a target is neither up nor down, so it would never trigger an outage alert. This module
+//! records when each blind spot begins and ends. It also collects the evidence that [`diagnose`]
+//! uses to determine the cause and how long to wait before reporting it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -31,14 +32,14 @@ pub struct BlindSpot<'a> {
     pub(crate) cause: Blindness,
     /// A description of the cause. It may contain untrusted text.
     pub(crate) reason: &'a str,
-    /// When the target became stale or unknown.
+    /// When the target's state became stale (no recent results) or unknown.
     pub(crate) since: Wall,
-    /// The earliest time at which the problem may be reported. This is when the grace period has
-    /// expired for every agent that probes the target.
+    /// The earliest time at which the problem may be reported: when every agent that probes the
+    /// target has used up its grace period for delivering a result.
     pub(crate) due: Wall,
     /// The latest of three times: when the target was added, when it was last unmuted, and when it
-    /// last had a conclusive result. The current blind spot began after this time, so any
-    /// notification sent before then was about an earlier one.
+    /// last had a conclusive result. Any notification sent before this time was about an earlier
+    /// failure to check the target, not the current one.
     pub(crate) fine_at: Wall,
     /// Whether the target can't be checked because of a problem that is already reported for the
     /// agent itself, such as a disconnection or an uplink outage.
@@ -48,7 +49,7 @@ pub struct BlindSpot<'a> {
 /// Whether the manager can tell what state a target is in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Visibility {
-    /// The target's state has been known since this time.
+    /// The manager can tell the target's state, and has been able to since the given time.
     Visible(Wall),
     /// The manager can't tell the target's state: it is stale or unknown, or no agent has confirmed
     /// it yet.
@@ -59,9 +60,8 @@ pub enum Visibility {
 }
 
 impl Board {
-    /// Returns the reasons why agents can't check the targets whose state is stale or unknown.
-    /// Muted targets are omitted. A target is included even if its problem is too recent to be
-    /// reported yet.
+    /// Returns the reasons why agents can't check targets, for all unmuted targets whose state is
+    /// stale or unknown. This includes problems that are too recent to be reported yet.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
@@ -76,8 +76,9 @@ impl Board {
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
                 due = due.max(diagnosis.due);
-                // When replaying stored history, don't report a gap in the results as a blind spot
-                // if it could simply mean that the manager was not running.
+                // When replaying stored history, a gap in the results may only mean that the
+                // manager was not running. In that case, don't report that the target couldn't be
+                // checked.
                 if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
@@ -95,11 +96,11 @@ impl Board {
     }
 
     /// Returns whether a gap in a target's results may have a harmless explanation, for example
-    /// that the manager was not running. Such a gap is not reported as a blind spot when stored
-    /// history is replayed.
+    /// that the manager was not running. When stored history is replayed, such a gap does not
+    /// trigger an alert that the target can't be checked.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // The gap may also be harmless if the agent was disconnected and has no results for the
-        // target at all, because the target may not have been in the fleet yet.
+        // A gap in the results may also be harmless if the agent was disconnected and has never
+        // reported on the target, because the target may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
@@ -159,8 +160,9 @@ impl Board {
             && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
     }
 
-    /// Records when a target's state is lost (becomes stale or unknown) and when it is regained. A
-    /// heartbeat check that is waiting for its job's first check-in doesn't count as lost.
+    /// Records when a target's state becomes stale or unknown, and when it becomes known again. A
+    /// heartbeat check that is still waiting for its job's first check-in is treated as having a
+    /// known state.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let state = self.timelines.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
@@ -176,7 +178,8 @@ impl Board {
         }
     }
 
-    /// Returns whether the manager can currently tell what state the target `name` is in.
+    /// Returns whether the manager currently knows the state of the named target, or whether the
+    /// target is muted or has been removed.
     pub(super) fn visibility(&self, name: &Name) -> Visibility {
         let Some(target) = self.plan.target_index(name) else {
             return self.unassigned_visibility(name);
@@ -194,8 +197,8 @@ impl Board {
         }
     }
 
-    /// Records that the agent is delivering results. Does nothing unless `body` is a probe result,
-    /// or reports a probe that was skipped for lack of resources.
+    /// Records that the agent is delivering results, if `body` is a probe result or a notice that a
+    /// probe was skipped for lack of resources. Other records are ignored.
     pub(super) fn record_delivery(&mut self, name: &Name, body: &Body, now: Wall) {
         let skipped = match body {
             Body::Result(_) => None,
@@ -214,10 +217,10 @@ impl Board {
         }
     }
 
-    /// Announces an agent's condition.
+    /// Emits an event if an agent's condition has changed.
     ///
-    /// After a disconnection, the agent is still reported as disconnected until its results arrive
-    /// again, because a link can be good enough to connect but too poor to deliver data.
+    /// An agent that has reconnected is still reported as disconnected until its results arrive,
+    /// because a link can be good enough to connect but too poor to deliver data.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
         let is_undecided = self.awaits_results(index, now)
             || self.awaits_cause(index, now)
@@ -247,8 +250,9 @@ impl Board {
         }
     }
 
-    /// Returns whether an agent has reconnected, has not delivered any results since, and has at
-    /// least one stale target.
+    /// Returns whether the manager is still waiting for results from an agent that has reconnected.
+    /// This is the case if the agent has delivered none since reconnecting, and the last result for
+    /// at least one of its targets is out of date.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         // Don't wait for results from an agent that has rejected its configuration. The rejection
@@ -263,7 +267,8 @@ impl Board {
         rows.any(|(owner, row)| *owner == index && row.stale_at() <= now)
     }
 
-    /// Returns the agent's unmuted targets that are stale or unknown.
+    /// Returns the targets that the agent can't check and whose state is therefore stale or
+    /// unknown. Muted targets are omitted.
     pub(super) fn lost_targets_of(&self, agent: AgentNo) -> Vec<&str> {
         let name = &self.agents[agent].name;
         let spots = self.blind_spots().into_iter().filter(|spot| spot.agent == name);
@@ -307,7 +312,7 @@ impl Board {
 
 /// The status text for an agent that has reconnected but delivers no results.
 pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
-/// Maximum number of reasons listed per agent to explain why it can't check its targets.
+/// Maximum number of reasons that are listed for why an agent can't check its targets.
 const NOTES_MAX: usize = 3;
 
 impl LiveAgent {
@@ -327,14 +332,15 @@ impl LiveAgent {
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A storage problem doesn't explain why a target can't be checked. The agent may also
-            // have a problem that does, but that one wasn't announced, because a notification names
-            // only the most severe problem.
+            // A storage problem doesn't explain why a target can't be checked. Don't consider the
+            // agent's other problems in this case: a notification names only the most severe
+            // problem, so the others were never announced.
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
-            // If the agent's version is too old to probe the target, the target is left out of the
-            // agent's configuration. That explains why it has no results.
+            // An agent that is too old to probe a target doesn't get that target in its
+            // configuration. In that case, the agent's announced problem already explains the
+            // missing results.
             Condition::Trouble => {
                 cause == Blindness::NoResults && link.caveat_for(target).is_some()
             }

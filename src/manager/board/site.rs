@@ -25,26 +25,29 @@ use crate::model::{Epoch, Name, PathEvidence, Wall};
 /// Maximum delay before a reconnection is announced, while waiting for the agent's backlog to
 /// reveal why it was disconnected.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
-/// Maximum number of entries in each of a site's lists of agent restarts, network faults and
-/// disconnections.
+/// Maximum number of agent restarts, network faults and disconnections that are remembered per
+/// site. The limit applies to each list separately.
 const RECENT_MAX: usize = 16;
 
-/// The recent history of one agent's site.
+/// The recent history of one agent's site (its host and network): restarts, network faults and
+/// disconnections.
 #[derive(Debug, Default)]
 pub(super) struct LiveSite {
     records: SiteRecords,
     /// The agent's past disconnections from the manager, oldest first. A disconnection is added
     /// only after the manager has tried to determine its cause.
     absences: Vec<Absence>,
-    /// The time of the last contact before a disconnection whose cause has not been assessed yet.
+    /// When the agent was last heard from before it disconnected. Set only while the cause of that
+    /// disconnection has yet to be determined.
     pub lost_at: Option<Wall>,
-    /// The latest disconnection that was classified as a site outage with an unknown cause. It is
-    /// cleared when the agent's link takes it to save it in the agent's state file.
+    /// The latest disconnection that was classified as a site outage with an unknown cause, if it
+    /// has yet to be saved in the agent's state file.
     unsaved: Option<Span>,
 }
 
 impl LiveSite {
-    /// Applies one of the agent's records. `at` is on the manager's clock.
+    /// Updates the site's state from one of its agent's records. `at` is the record's time on the
+    /// manager's clock.
     pub fn apply_record(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         self.records.apply(epoch, record, at);
         self.records.keep_latest(RECENT_MAX);
@@ -52,8 +55,8 @@ impl LiveSite {
 }
 
 impl LiveAgent {
-    /// Records the time of the last contact if the `new` link state shows that the agent has just
-    /// disconnected.
+    /// Records the time of the last contact with the agent, if the agent was connected and `new`
+    /// shows that it has disconnected.
     pub(super) fn track_absence(&mut self, new: &LinkState) {
         if self.connected_link().is_some() && !new.connected {
             self.site.lost_at.get_or_insert(new.last_contact());
@@ -64,7 +67,8 @@ impl LiveAgent {
         self.link.as_ref().filter(|link| link.connected)
     }
 
-    /// Returns whether all records from before the agent's current session have arrived.
+    /// Returns whether the manager has received all records that the agent wrote before its current
+    /// session began.
     fn has_caught_up(&self, link: &LinkState, now: Wall) -> bool {
         let Some((epoch, seq)) = link.backlog_end else { return true };
         match self.newest {
@@ -91,14 +95,14 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns an agent's latest disconnection if it was classified as a site outage with an
-    /// unknown cause. Each disconnection is returned only once.
+    /// Takes the period of the agent's latest disconnection, if that was classified as an outage of
+    /// the agent's site with an unknown cause. Each disconnection is returned only once.
     pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
         self.agent_mut(agent)?.site.unsaved.take()
     }
 
-    /// Returns whether to delay announcing that an agent has reconnected, because the cause of the
-    /// disconnection will be known shortly.
+    /// Returns whether the announcement that an agent has reconnected should wait for the cause of
+    /// its disconnection. This is the case only if the cause is expected to be known shortly.
     pub(super) fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         let Some(link) = agent.connected_link() else { return false };
@@ -136,8 +140,8 @@ impl Board {
         }
 
         if is_announced && length >= RESTART_MAX {
-            // The reconnection was announced before the agent's backlog of records revealed why it
-            // had been disconnected, so log the cause as a separate event.
+            // Log the cause of the disconnection as a separate event. The reconnection has already
+            // been announced, before the agent's backlog of records revealed the cause.
             if let Some(causes) = describe_causes(&self.site_outages(index, span, now)) {
                 let name = &self.agents[index].name;
                 self.log_event(format!("agent {name} has caught up: {causes}"), now);
@@ -145,12 +149,12 @@ impl Board {
         }
     }
 
-    /// Returns whether a disconnection during `span` suggests a site outage that is missing from
-    /// the site's timeline.
+    /// Returns whether an agent's disconnection during `span` suggests an outage at its location
+    /// that has not been recorded.
     ///
-    /// It does if the agent stopped probing. Otherwise, an outage is assumed unless there is
-    /// evidence that the agent's internet connection worked, or that the manager was asleep or
-    /// offline.
+    /// Returns `true` if the agent stopped probing during `span`. If it kept probing, an outage is
+    /// still assumed, unless there is evidence that the agent's internet connection worked or that
+    /// the manager itself was suspended or offline.
     fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         let timeline = self.site_timeline(index, now);
         if !timeline.outages_within(span).is_empty() {
@@ -167,11 +171,12 @@ impl Board {
         !self.had_working_line(index, span) && !self.was_manager_away(index, span, now)
     }
 
-    /// Returns whether an agent stopped probing during `span`, as it does while its host sleeps.
+    /// Returns whether an agent stopped probing for at least half of `span`, for example because
+    /// its host was asleep.
     fn has_paused(&self, index: AgentNo, span: Span) -> bool {
         let rows = RowNo::all(&self.rows).filter(|row| self.plan.agents[*row] == index);
-        // Check the target with the shortest interval, because the others may not have missed a
-        // probe during the pause.
+        // Look for a gap in the results of the most frequently probed target. Targets with longer
+        // intervals may not have missed a probe while the agent was paused.
         let Some(row) = rows.min_by_key(|row| self.rows[*row].target.interval) else {
             return false;
         };
@@ -182,16 +187,17 @@ impl Board {
     }
 
     /// Returns whether there is evidence that an agent's internet connection worked throughout
-    /// `span`. Assumes that the agent recorded no fault in that period.
+    /// `span`. The caller must already have checked that the agent recorded no outage in that
+    /// period.
     fn had_working_line(&self, index: AgentNo, span: Span) -> bool {
         let Some(link) = &self.agents[index].link else { return false };
         let mut public_rows = RowNo::all(&self.rows).filter(|row| {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // The absence of a recorded fault is evidence only if the agent could have detected one.
-        // For that, it must talk to a public address (a target or the manager) and have a router to
-        // ping.
+        // Assume that the connection worked if the agent would have detected a fault. It can detect
+        // one only if it communicates with a public address (a target or the manager) and has a
+        // router to ping.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -232,7 +238,7 @@ impl Board {
         others_lost && !others_stayed
     }
 
-    /// Returns the outages of an agent's site within `span`.
+    /// Returns the periods within `span` in which an agent, its host or its network was down.
     fn site_outages(&self, index: AgentNo, span: Span, now: Wall) -> Vec<SiteOutage> {
         self.site_timeline(index, now).outages_within(span)
     }
@@ -249,8 +255,9 @@ impl Board {
         SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 
-    /// Describes why an agent was disconnected or had no network before `change`, based on the
-    /// outages at its site during that time. Returns `None` if no cause is known.
+    /// Explains the problem that `change` ends, which is either a disconnection of the agent or a
+    /// loss of its network. The explanation comes from the outages recorded at the agent's location
+    /// during the problem. Returns `None` if no cause is known.
     pub(super) fn describe_site_outage(
         &self,
         index: AgentNo,
@@ -260,8 +267,8 @@ impl Board {
         let span = Span { from: change.was.since, until: change.is.since };
         let mut outages = self.site_outages(index, span, now);
         if change.was.condition == Condition::UplinkDown {
-            // The message already states that the network was down, so add a cause only if the
-            // agent measured it rather than guessed it.
+            // The message already says that the network was down. Name a cause only if the agent
+            // measured it, not if it was a guess.
             outages
                 .retain(|outage| outage.evidence.is_some_and(|found| found != PathEvidence::Guess));
         }

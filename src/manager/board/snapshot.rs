@@ -35,8 +35,8 @@ pub struct RowStatus {
     pub first_within: Duration,
     /// The target's state as this agent sees it. It is unknown while the agent's uplink is down.
     pub state: State,
-    /// When the state began, on the manager's clock. For the stale state, this is when the last
-    /// result arrived.
+    /// When the current state began, on the manager's clock. If the state is `Stale` (no recent
+    /// results), this is when the last result arrived.
     pub since: Option<Wall>,
     /// Whether this agent sees the target repeatedly going down and coming back up.
     pub flapping: bool,
@@ -49,7 +49,7 @@ pub struct RowStatus {
     pub why: Option<FailureKind>,
     /// The error message of the latest probe. It is untrusted and must be escaped for display.
     pub text: Box<str>,
-    /// The share of recent connections that needed a retransmission.
+    /// The fraction of recent connections that needed a retransmission.
     pub loss: Ratio,
     /// The most recent results, oldest first.
     pub recent: Vec<CompactLatency>,
@@ -62,16 +62,18 @@ pub struct RowStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OverallStatus {
     pub state: State,
-    /// When the target entered its current state. For a state other than up, slow or down, this is
-    /// the latest time at which any one agent's view of the target entered that state. A stale
-    /// state counts from the last result.
+    /// When the target entered its current state, if known.
+    ///
+    /// For a state other than up, slow or down, each agent that reports the state has its own start
+    /// time, and the latest one is used. For the stale state, that start time is the time of the
+    /// agent's last result.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
     /// Whether the target's certificate expires soon or is invalid.
     pub cert_due: bool,
-    /// Whether at least one agent sees the target as down, although the combined state from all
-    /// agents says that it is responding.
+    /// Whether some agents see the target as down, although its overall state (combined across all
+    /// agents) is that it responds.
     pub is_partly_down: bool,
     /// The start of the partial outage, if one has been announced.
     pub partial_outage_since: Option<Wall>,
@@ -96,8 +98,8 @@ pub struct AgentStatus {
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.
     pub blindness: Vec<String>,
-    /// Whether the agent can only guess if its network works, because it has neither a router to
-    /// ping nor targets that test its uplink.
+    /// Whether the agent has no direct way to test its own network, because it has neither a router
+    /// to ping nor targets that test its uplink. It then has to guess whether the network works.
     pub is_guessing: bool,
 }
 
@@ -106,10 +108,10 @@ pub struct AgentStatus {
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     pub now: Wall,
-    /// The time zone in which to display times. Initially, this is the fleet's time zone.
+    /// The time zone in which to display times. Defaults to the fleet's time zone.
     pub zone: Zone,
-    /// The status of each target as seen by each agent, grouped by target. Targets are ordered by
-    /// state (down, unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
+    /// The status of each agent-target pair, grouped by target. Targets are ordered by state (down,
+    /// unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
     /// The agents, in fleet file order.
     pub agents: Vec<AgentStatus>,
@@ -158,8 +160,8 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl OverallStatus {
-    /// Returns whether the target needs attention: it is not muted, and it is not steadily up for
-    /// all agents.
+    /// Returns whether the target needs attention: it is flapping, down for some agents, or in any
+    /// state other than up. Always returns `false` for a muted target.
     pub fn needs_attention(&self) -> bool {
         self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_partly_down)
     }
@@ -188,8 +190,8 @@ impl<'a> TargetStatus<'a> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
-        // Hide the latest failure if the target is up or slow overall, because that failure was an
-        // isolated one.
+        // Don't show an error if the target is up or slow overall. Even if the latest probe failed,
+        // that was an isolated failure.
         let cause = if matches!(overall.state, State::Up | State::Slow) { None } else { last };
         Some(TargetStatus {
             name: target,
@@ -286,7 +288,8 @@ impl Board {
         targets.map(|name| Some(self.overall(self.plan.target_index(name)?, now))).collect()
     }
 
-    /// Returns a target's most recent finished outages, in order of discovery.
+    /// Returns a target's most recent finished outages, in the order in which the manager learned
+    /// of them.
     pub fn ended(&self, target: &Name) -> Vec<FinishedOutage> {
         let target = self.plan.target_index(target);
         target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
@@ -305,8 +308,8 @@ impl Board {
         notes
     }
 
-    /// Returns a target's status as seen by each agent, with the `overall` status attached. The
-    /// result is empty for an unknown name.
+    /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
+    /// the target's combined status. The result is empty if there is no such target.
     pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
         let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
         rows.into_iter().flatten().map(|row| self.row_status(row, overall, now)).collect()
@@ -372,7 +375,8 @@ impl AgentStatus {
         self.link.as_ref().is_some_and(|link| link.connected)
     }
 
-    /// Describes the packet loss at the agent's site, if it is at least one percent.
+    /// Describes the packet loss at the agent's location, or returns `None` if it is unknown or
+    /// below one percent.
     pub(crate) fn describe_loss(&self) -> Option<String> {
         if self.loss.hundredths()? < 100 {
             return None;
@@ -426,7 +430,8 @@ impl AgentStatus {
 }
 
 impl Snapshot {
-    /// Returns the targets whose details are in this snapshot, in display order.
+    /// Returns the status of each target that this snapshot has details for, most severe state
+    /// first.
     pub fn targets_by_severity(&self) -> Vec<TargetStatus<'_>> {
         let targets = self.rows.chunk_by(|a, b| a.target == b.target);
         targets.filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect()

@@ -28,8 +28,8 @@ static NO_AGENT: LazyLock<Name> = LazyLock::new(|| "none".parse().expect("a vali
 pub(super) struct UnassignedTarget {
     name: Name,
     group: Option<Name>,
-    /// When the target was added or lost its last agent. If that was before the manager started,
-    /// the start time is used instead.
+    /// When the target was added or lost its last agent, or when the manager started if that is
+    /// later.
     pub since: Wall,
     /// Whether the target is assigned to an invited agent that has not joined yet.
     awaits_invited_agent: bool,
@@ -37,7 +37,8 @@ pub(super) struct UnassignedTarget {
 }
 
 impl Board {
-    /// Finds the targets of `fleet` that no agent probes. `self.rows` must already be up to date.
+    /// Updates the list of targets in `fleet` that no agent probes. The agent-target pairs in
+    /// `self.rows` must already be up to date.
     pub(super) fn update_unassigned(&mut self, fleet: &Fleet, now: Wall) {
         let known: HashMap<Name, Wall> =
             self.unassigned.drain(..).map(|target| (target.name, target.since)).collect();
@@ -56,13 +57,14 @@ impl Board {
         }
     }
 
-    /// Returns a `BlindSpot` for each unmuted target that has no agent.
+    /// Returns a `BlindSpot` (a report that a target can't be checked) for each unmuted target that
+    /// no agent probes.
     pub(super) fn unassigned_blind_spots(&self) -> impl Iterator<Item = BlindSpot<'_>> {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns the visibility of a target that no agent probes: `Muted` if it is muted, `Removed`
-    /// if it has left the fleet, and otherwise `Lost` (it can't be checked).
+    /// Returns why a target that no agent probes has no current state: `Muted` if it is muted,
+    /// `Removed` if it is no longer in the fleet, and otherwise `Lost` (it can't be checked).
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,

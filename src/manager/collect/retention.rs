@@ -31,8 +31,8 @@ use crate::sys::threads::lock;
 /// divided. Only whole segments can be deleted, so each should be a small part of the share.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum number of isolated probe failures, per target and half hour, for which compaction
-/// preserves the exact recovery time. Each one takes an extra entry in the summary.
+/// Maximum number of isolated probe failures per target and half hour whose exact recovery time is
+/// preserved by compaction. Each such failure costs an extra entry in the summary record.
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are deleted to make space for new ones. The
 /// agents can be expected to buffer their new records for this long.
@@ -71,8 +71,8 @@ impl Shared {
         (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
-    /// Saves the last sequence number of every agent run. This is slow, so only one agent's history
-    /// is locked at a time.
+    /// Saves the sequence number of the last stored record of each run of each agent. Saving is
+    /// slow, so this locks only one agent's history at a time.
     pub fn save_runs(&self) {
         if let Err(error) = self.each_history(History::save_runs) {
             self.report_failure(format!("history: {error}"));
@@ -93,22 +93,22 @@ impl Shared {
         }
     }
 
-    /// Returns whether the histories take up at least half of the limit.
+    /// Returns whether the agents' histories together use at least half of `history_limit`.
     pub(crate) fn is_history_half_full(&self) -> Result<bool> {
         let total: u64 = self.usages()?.values().map(|usage| usage.bytes).sum();
         Ok(total >= self.history_limit / 2)
     }
 
-    /// Reports that the records of `agent` could not be stored. The agent keeps them until they can
-    /// be.
+    /// Reports that the records of `agent` could not be stored. The agent keeps the records until
+    /// storing them succeeds.
     ///
     /// If the disk has been full for a long time, this also frees space by compacting or deleting
     /// the oldest segment of the largest history.
     pub fn handle_storage_error(&self, agent: &Name, error: &Error) {
         let is_disk_full = error.is_disk_full();
         self.report_failure(if is_disk_full {
-            // Failures are deduplicated by their text. Omit the file and agent names, so that a
-            // full disk is logged only once.
+            // Omit the file and agent names from the message. Failures are deduplicated by their
+            // text, so this way a full disk is logged only once.
             format!(
                 "no space left in {}: agents keep their records until space is freed",
                 self.data().display()
@@ -132,8 +132,8 @@ impl Shared {
         }
     }
 
-    /// Compacts or deletes the oldest segment of the largest history if the total size exceeds
-    /// `limit`. Returns whether it did.
+    /// If the total size of all histories exceeds `limit`, compacts or deletes the oldest segment
+    /// of the largest one. Returns `true` if a segment was compacted or deleted.
     fn shrink_largest(&self, limit: u64) -> Result<bool> {
         let _one_at_a_time = lock(&self.retaining);
         let usages = self.usages()?;
@@ -210,7 +210,8 @@ impl Shared {
     /// that cannot be opened is logged and skipped.
     fn each_history(&self, mut visit: impl FnMut(&mut History) -> Result<()>) -> Result<()> {
         let ids = run_log::agents(self.data())?;
-        // Keep the entry for a deleted history while an agent's connection still uses it.
+        // Drop the entries of histories that have been deleted from disk, unless an agent's
+        // connection still uses them.
         lock(&self.histories).retain(|id, slot| ids.contains(id) || Arc::strong_count(slot) > 1);
         let mut outcome = Ok(());
         for id in ids {

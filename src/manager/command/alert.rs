@@ -42,8 +42,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         [verb, name] if verb == "test" => name,
         _ => return Err(EarlyExit::Usage("expected test NAME".into())),
     };
-    // Use the running manager only on Unix, because on other platforms the request can't wait for a
-    // slow receiver.
+    // On Unix, let the running manager send the test notification, unless `--config` is given. In
+    // all other cases, or if no manager is running, send it from this process.
     if cfg!(unix) && !args.flag("--config") {
         if let Some(response) =
             control_client::send_request(&data_dir(args)?, &["alert", "test", name])?
@@ -85,7 +85,7 @@ fn find_rule<'f>(fleet: &'f Fleet, name: &str) -> Result<&'f AlertRule> {
     })
 }
 
-/// Returns the text to print for a test that began at `start`.
+/// Formats the result of sending a test alert. `start` is when the delivery began.
 fn describe_result(
     rule: &AlertRule,
     result: Result<Receipt, DeliveryError>,

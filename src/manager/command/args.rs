@@ -83,8 +83,8 @@ pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit>
 ///
 /// # Errors
 ///
-/// Fails with a hint to use `sudo` if the user has no data directory and the manager is installed
-/// as a service whose directory the user can't access.
+/// Fails if the user has no data directory of their own and can't access that of the installed
+/// manager service. The error suggests using `sudo`.
 pub fn data_dir(args: &Args) -> Result<PathBuf> {
     let data = files::data_dir("manager", args.get("--data"))?;
     let is_explicit = args.flag("--data") || matches!(args.program.command(), "" | "serve");
@@ -102,15 +102,16 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
     if data.is_dir() { Ok(data) } else { Err(control_client::not_running(&data).into()) }
 }
 
-/// Returns the fleet file that was last used with the data directory.
+/// Returns the path of the fleet file that was last used with the data directory.
 ///
-/// The path is stored in the data directory, so that directory's owner can choose it. When root
-/// reads another user's directory, the path is therefore checked with [`is_safe_for_root`].
+/// The path is stored in the data directory, so whoever owns that directory controls it. If this
+/// process runs as root and another user owns the directory, the path is therefore checked with
+/// [`is_safe_for_root`].
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
     let file = fleet_file::last_path_file(&data);
-    // Reject anything but a regular file, because opening a named pipe would block. When root reads
-    // another user's directory, leave this check to the `READ` operation below.
+    // Reject anything but a regular file, because opening a named pipe would block. Skip this check
+    // if root is reading another user's directory, because `READ` below performs it in that case.
     if Owner::controlling(&data).is_none() && !file.is_file() {
         return None;
     }
@@ -184,8 +185,8 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         return Ok(path);
     }
 
-    // There is no fleet file. If the user probably meant the installed service, `data_dir` fails
-    // with a hint to use `sudo`, which is more helpful than the error below.
+    // No fleet file was found. Call `data_dir` only for its error: if the user probably meant the
+    // installed service, it suggests `sudo`, which is more helpful than the error below.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \

@@ -22,9 +22,9 @@ pub const LOAD: &str = "load";
 pub const FRAME: &str = "frame";
 /// Request for the fleet file's path and the numbers of agents and targets by state.
 pub const SUMMARY: &str = "summary";
-/// Request to check whether a free agent (one that no other manager has given targets) is listening
-/// at an address. The response is the menu command that adds this agent, or empty if there is no
-/// such agent.
+/// Request to check whether a free agent is listening at an address. An agent is free if no other
+/// manager has assigned targets to it. The response is the menu command that adds the agent, or is
+/// empty if there is no such agent.
 pub const FREE_AGENT: &str = "free agent";
 /// Request to check which of the given patterns have recorded data. The response lists the patterns
 /// that match a removed target, or that match a group that has ever contained a target.

@@ -1,7 +1,8 @@
 //! The server side of the control socket.
 //!
-//! The running manager handles the requests that need its in-memory state. The menu and the live
-//! view use the same requests, even when they run in the manager's own process.
+//! Commands that need the running manager's in-memory state send it requests over this socket. The
+//! interactive menu and the live status display use the same requests, even when they run inside
+//! the manager's process.
 
 use std::ffi::OsString;
 use std::path::Path;

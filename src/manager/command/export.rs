@@ -106,7 +106,7 @@ fn write_records(
     Ok(())
 }
 
-/// Returns whether `selection` includes a record with this target name and time.
+/// Returns whether `selection` includes the target that was called `name` at time `at`.
 fn is_selected(matcher: &Matcher, selection: &Selection, name: &Name, at: Wall) -> bool {
     match matcher.find(name, at) {
         Match::Target(target) => selection.has_part(target, target.group_at(at)),

@@ -113,14 +113,15 @@ pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, name
     invitations::revoke(data, &name).map(|()| None)
 });
 
-/// Runs `revoke`. The key is deleted even if no manager is running or the fleet file is invalid.
+/// Runs the `revoke` command, which deletes an agent's key. The key is deleted even if no manager
+/// is running or the fleet file is invalid.
 pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let name = agent_name(args)?;
     let data = args::data_dir(args)?;
     let path = fleet_path(args)?;
     let fleet = fleet_file::read(&path);
-    // The built-in agent has no key, so revoking it only removes it from the fleet. Fail early if
-    // that isn't possible.
+    // The built-in agent has no key, so revoking it only removes it from the fleet. Try the removal
+    // on a copy of the fleet first, to fail before anything is changed.
     if name.as_str() == BUILT_IN {
         if let Ok(fleet) = &fleet {
             fleet.clone().remove_agent(&name).map_err(Error::new)?;
@@ -158,7 +159,8 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
     if let Some(agent) = fleet.agents.iter_mut().find(|agent| agent.name == *name) {
         agent.use_join_key();
     }
-    // Drop the advice at the end of the error message, because it doesn't apply here.
+    // Keep only the reason from the error message. The advice after the colon doesn't apply to this
+    // command.
     let reason = error.split(": ").next().unwrap_or_default();
     Ok(format!(
         "the key of {name} no longer works\n\

@@ -58,12 +58,12 @@ const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 struct RehearsalRequest {
     since: Wall,
     until: Wall,
-    /// The time zone of the output, if it is not the fleet's.
+    /// The time zone for the output, or `None` to use the fleet's.
     zone: Option<String>,
     json: bool,
     /// The absolute path of the current fleet file.
     path: String,
-    /// The contents of the fleet file before it was edited in the menu.
+    /// The contents of the fleet file before the user's edits in the interactive menu, if any.
     before: Option<String>,
     /// The name and contents of a fleet file to compare with the current one.
     file: Option<(String, String)>,

@@ -82,8 +82,8 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     let options = parse_options(args)?;
     let data = options.data.clone();
     let core = if Owner::controlling(&data).is_some() {
-        // Root is using another user's data directory, so fail unless a manager is already running.
-        // Starting one here would create files that belong to root.
+        // We are running as root in another user's data directory, so fail unless a manager is
+        // already running. Starting one here would create files that belong to root.
         control_client::send_request_or_fail(&data, &[control_client::SUMMARY])?;
         None
     } else if files::is_locked(&data)? {

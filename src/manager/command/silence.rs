@@ -93,8 +93,9 @@ pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
 /// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.
 fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
     let today = zone.local(now).date();
-    // Try the neighbouring dates too. The time may have passed today, or it may be given in another
-    // zone, such as UTC, where the date is different.
+    // Find the first date on which this time of day is still in the future. Try the dates around
+    // today too: the time may have passed today, or it may be given in another zone, such as UTC,
+    // where the date is different.
     for date in [today.previous(), today, today.next(), today.next().next()] {
         let at = zone.parse_timestamp(&format!("{date} {text:0>5}"));
         if let Some(at) = at.filter(|at| *at > now) {
@@ -102,8 +103,8 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
         }
     }
     if *zone == Zone::default() {
-        // Without a configured time zone, times are in UTC, but the user may mean local time.
-        // Require an explicit `Z` or offset.
+        // If no time zone is configured, require an explicit `Z` or offset. We would otherwise read
+        // the time as UTC, although the user may mean local time.
         return parse_utc(text);
     }
     zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))

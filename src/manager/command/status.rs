@@ -61,8 +61,9 @@ pub const PROGRAM: Program = Program {
     free_max: 1,
 };
 
-/// Forwards the command to the running manager, adding the terminal's width unless one is given.
-/// If the full list is too long for the terminal, returns the short form instead.
+/// Forwards the `status` command to the running manager, adding the terminal's width unless
+/// `--columns` is given. If the full output has too many lines for the terminal, returns the
+/// `--short` output instead.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     if args.flag("--all") && args.flag("--short") {
         return Err(EarlyExit::Usage("--all can't be combined with --short".into()));
@@ -91,7 +92,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 
 /// Describes in one line what the manager is monitoring.
 pub fn describe_monitoring(core: &Core) -> String {
-    // Take the lock as a health check, so that a deadlocked manager fails to answer.
+    // Briefly take the lock, so that this request doubles as a health check: a deadlocked manager
+    // won't answer it.
     drop(core.board());
 
     let fleet = core.fleet();

@@ -28,7 +28,7 @@ use crate::sys::terminal::lines;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Probe interval for targets on the command line. It is short because the user is watching.
 const AD_HOC_INTERVAL: Duration = Duration::from_secs(2);
-/// Length of the checksum field and closing brace at the end of a record.
+/// Length in bytes of the checksum field and closing brace at the end of a record.
 const CHECKSUM_LEN: usize = 16;
 
 pub const PROGRAM: Program = Program {

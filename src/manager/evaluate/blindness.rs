@@ -23,12 +23,12 @@ use super::health::State;
 use crate::base::keyword::words;
 use crate::model::Wall;
 
-/// Minimum time that a target must be stale or unknown before that is reported. The delay hides a
-/// single failed probe, and lets targets with the same cause share a message even if `group_wait`
-/// is zero.
+/// How long a target must be stale or unknown before this is reported. The delay keeps a single
+/// failed probe from raising an alert. It also lets targets that are affected by the same problem
+/// share one message, even if `group_wait` is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
-/// How long results may be missing before this is reported. It is longer than the time needed to
-/// detect a dead link or an unresponsive name server, so that those failures are reported only
+/// How long to wait before reporting that results are missing. This is longer than it takes to
+/// detect a dead connection or an unresponsive name server, so those failures are reported only
 /// once, with their real cause.
 const RESULT_GRACE: Duration = Duration::from_secs(50);
 /// How long to wait for a target's first result after the target was added or the manager started.
@@ -50,7 +50,8 @@ words! {
 }
 
 impl Blindness {
-    /// Returns a description of the cause that completes "agent NAME cannot check TARGETS: ".
+    /// Returns a description of the cause, worded to follow the prefix "agent NAME cannot check
+    /// TARGETS: ".
     pub(crate) fn description(self) -> &'static str {
         match self {
             Blindness::Away => "it is away",
@@ -81,8 +82,7 @@ pub(crate) enum LatestProbe {
     NoNetwork,
 }
 
-/// The facts used to work out why one agent has no usable result for a target whose state is stale
-/// or unknown.
+/// The facts needed to diagnose why an agent can't tell whether a target is up or down.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Evidence {
     /// The target's state according to this agent alone.
@@ -90,7 +90,7 @@ pub(crate) struct Evidence {
     pub latest: LatestProbe,
     pub is_away: bool,
     pub is_uplink_down: bool,
-    /// When the target became stale or unknown.
+    /// When the target's state became stale (no recent results) or unknown.
     pub lost_at: Wall,
     /// When the agent was asked to probe the target with its current settings.
     pub started_at: Wall,
@@ -100,12 +100,12 @@ pub(crate) struct Evidence {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
-    /// When the latest result for any of the agent's targets arrived, or `None` if the agent is not
-    /// delivering a backlog.
+    /// If the agent is delivering a backlog of records, when its latest result (for any target)
+    /// arrived. Otherwise `None`.
     pub backlog_at: Option<Wall>,
     pub interval: Duration,
     pub timeout: Duration,
-    /// How long a new target may take to yield its first result.
+    /// The time allowed for a new target's first result to arrive.
     pub first_within: Duration,
     pub down_after: u32,
 }

@@ -38,7 +38,7 @@ fn warning_times(certificate: &Certificate, cert_days: Option<u32>) -> impl Iter
     reminders.chain(first).map(move |lead| expiry.before(lead))
 }
 
-/// Returns the time of the latest expiry warning that is due at `now`, if any.
+/// Returns when the most recent expiry warning became due, or `None` if no warning is due by `now`.
 pub fn latest_warning(
     certificate: &Certificate,
     cert_days: Option<u32>,

@@ -42,7 +42,7 @@ impl Packets {
     }
 }
 
-/// A sliding window of connections or requests, recording which of them lost a packet.
+/// Tracks which of the most recent connections or requests lost a packet.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Loss {
     /// One bit per connection or request, set if it lost a packet. The least significant bit
@@ -53,9 +53,11 @@ pub struct Loss {
     /// than a second, so a slow connection alone doesn't prove that a packet was lost.
     baseline_us: u64,
     is_high: bool,
-    /// The number of unanswered attempts since the last reply. They are not yet counted as loss.
+    /// The number of unanswered attempts since the last reply. They are not counted as packet loss
+    /// yet, because they may turn out to be part of an outage.
     unanswered: u32,
-    /// The number of connections or requests that the latest probe added to the window.
+    /// The number of connections or requests that the latest probe added to the sliding window from
+    /// which packet loss is estimated.
     last_count: u32,
 }
 
@@ -115,15 +117,16 @@ impl Loss {
         Ratio(bits.count_ones().into(), self.last_count.into())
     }
 
-    /// Returns the share of recent connections or requests that lost a packet.
+    /// Returns the fraction of recent connections or requests that lost a packet.
     pub fn share(&self) -> Ratio {
         Ratio(self.retransmitted.count_ones().into(), self.count.into())
     }
 
-    /// Updates and returns whether packet loss is high, with hysteresis.
+    /// Re-evaluates whether packet loss is high, and returns the result.
     ///
-    /// Loss becomes high when it reaches `percent` percent of the window's capacity, and stays high
-    /// until it falls below half of that threshold.
+    /// Loss becomes high when the number of connections with a retransmission reaches `percent`
+    /// percent of a full window. To avoid flapping, it stays high until that number falls below
+    /// half of the threshold.
     pub fn update_is_high(&mut self, percent: u32) -> bool {
         let scale = if self.is_high { 200 } else { 100 };
         self.is_high = self.retransmitted.count_ones() * scale >= percent * WINDOW_LEN;

@@ -1,18 +1,19 @@
-//! Combines a target's per-agent states (its *rows*) into its overall state.
+//! Combines the states that a target's agents report into the target's overall state.
 //!
-//! Agents can disagree, because a failure may lie on the path from one of them. Each row that is
-//! up, slow or down casts a vote; unknown, stale and unreachable rows abstain. The target's
-//! `down_when` rule sets the quorum:
+//! Agents can disagree, because a failure may affect only one agent's path to the target. An agent
+//! votes if it sees the target as up, slow or down. It abstains if the state is unknown, stale or
+//! unreachable. The target's `down_when` rule sets the quorum:
 //!
 //! | rule | the target is down if |
 //! |---|---|
-//! | `any` | at least one row is down |
-//! | `majority` | more rows are down than are up or slow |
-//! | `all` | at least one row is down, and none is up or slow |
-//! | a number | that many rows are down, or all rows if there are fewer |
+//! | `any` | at least one agent votes down |
+//! | `majority` | more agents vote down than up or slow |
+//! | `all` | at least one agent votes down, and none votes up or slow |
+//! | a number | that many agents vote down, or all of them if there are fewer |
 //!
-//! Without a quorum, the target is up if any row gets a response, or slow if most of those are
-//! slow. If no row gets a response, the target is never reported as up.
+//! If the quorum is not reached, the target is up as long as any agent gets a response. It is slow
+//! if most of the agents that get a response vote slow. If no agent gets a response, the target is
+//! never reported as up.
 
 use super::health::State;
 use crate::model::DownWhen;

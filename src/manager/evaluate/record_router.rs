@@ -30,8 +30,9 @@ const BUFFERED_SUMMARIES_MAX: usize = 16;
 /// manager's clock, the record, and the full probe result if it is available.
 pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// Returns an identifier for the target's host at the time `at`, or 0 if the target's results
-/// provide no evidence about the agent's network.
+/// Returns an identifier for the target's host at the time `at`. Returns 0 if the target's results
+/// say nothing about the agent's network, because its address is loopback or its port is expected
+/// to be closed.
 pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
     let (address, want) = target.endpoint_at(at);
     let is_irrelevant = want == Want::Closed || address.is_loopback();
@@ -77,8 +78,8 @@ impl RecordRouter {
     ) -> bool {
         let at = manager_time(record.at);
         if let Body::Result(sample) = &record.body {
-            // Fast path for probe results, which make up most records. Look up the row once and
-            // reuse it, instead of looking it up again by name to emit the result.
+            // Fast path for probe results, which make up most records. Look up the agent-target
+            // pair only once, instead of looking it up by name again when emitting the result.
             let Some(row) = find(&sample.target, at) else { return false };
             self.catch_up(&sample.target, at, &mut by_name(&find, emit));
             let row_record = self.row_record(sample, at);
@@ -116,8 +117,8 @@ impl RecordRouter {
                 self.catch_up(target, at, emit_by_name);
                 emit_by_name(target, at, RowRecord::Ended, None);
             }
-            // The buffered results have timestamps from before this clock change, so flush them
-            // all.
+            // Flush all buffered results, whatever their timestamps, because those timestamps
+            // predate this change of the agent's clock.
             Body::Clock { .. } => self.catch_up_all(Wall(u64::MAX), emit_by_name),
             Body::Start { .. } => {
                 self.catch_up_all(at, emit_by_name);
@@ -135,9 +136,9 @@ impl RecordRouter {
 
     /// Converts a probe result into a `RowRecord`, the input for its target's timeline.
     fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
-        // If the agent has anchors (targets that test its uplink), they decide whether its network
-        // was down. So record an ordinary failure even if the agent blames its network. The failure
-        // is suppressed later if the anchors were down too.
+        // If the agent has anchors (targets that test its uplink), only their results determine
+        // whether its network was down. In that case, record an ordinary failure even if the agent
+        // blames its network. The failure is suppressed later if the anchors were down too.
         let defers_to_anchors = sample.network == Some(false) && self.anchored.contains(at);
         if sample.is_unknown() && !defers_to_anchors {
             return RowRecord::Unknown;
@@ -180,8 +181,8 @@ impl RecordRouter {
         waits
     }
 
-    /// Emits buffered results of unanswered probes, once it has been decided whether the target or
-    /// the agent's own network was at fault. If it was the network, the result is emitted as
+    /// Emits the buffered results of unanswered probes whose cause is now known. If the agent's own
+    /// network was at fault rather than the target, the result is emitted as
     /// [`RowRecord::Unknown`].
     fn release_unanswered(
         &mut self,
@@ -233,9 +234,10 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// Emits the buffered results earlier than `end` that were reconstructed from summary records,
-    /// for all targets. Also emits all unanswered probes that were held back until their cause was
-    /// known, because no more evidence will arrive.
+    /// Emits two kinds of buffered results for all targets:
+    ///
+    /// - Results before `end` that were reconstructed from summary records.
+    /// - All unanswered probes whose cause is still unknown, because no more evidence will arrive.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
         let targets: Vec<Name> = self.summaries.keys().cloned().collect();
@@ -248,9 +250,10 @@ impl RecordRouter {
 /// Like [`Emit`], but identifies the target by its name at the time of the record.
 type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// Wraps `emit` in a callback that takes a target name and looks it up with `find`. The lookup is
-/// deferred until a result is emitted, because the target may have been removed from the fleet
-/// while the result was buffered.
+/// Wraps `emit` in a callback that takes a target name and looks the target up with `find`.
+///
+/// The lookup happens when a result is emitted rather than when it is buffered, because the target
+/// may be removed from the fleet in between.
 fn by_name<R>(
     find: &impl Fn(&Name, Wall) -> Option<R>,
     emit: &mut Emit<'_, R>,

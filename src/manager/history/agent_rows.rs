@@ -17,8 +17,8 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// The ratio between a row's two size limits: the maximum number of state changes, divided by the
-/// maximum number of outage causes.
+/// Limits the number of outage causes that are kept for each agent-target pair. The limit is the
+/// maximum number of state changes divided by this value.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// One agent's view of one target, accumulated from the agent's history. `C` collects the probe
@@ -28,8 +28,8 @@ pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The periods in which the agent has results for the target even though, according to the
-    /// catalogue, the target was not assigned to it. This happens if the results are older than the
+    /// The periods in which the agent has results for the target, although the catalogue (the log
+    /// of fleet changes) shows no such assignment. This happens if the results are older than the
     /// catalogue. It also happens on a standby manager or after a restore, where the assignment may
     /// be recorded after probing began.
     claimed: Vec<Span>,
@@ -37,7 +37,8 @@ pub struct HistoricalRow<C> {
     /// the target without being assigned to it. Later results extend an open period.
     is_claiming: bool,
 
-    /// Whether the last result was stale at the last call to [`HistoricalRow::take_changed`].
+    /// Whether the newest probe result was out of date when [`HistoricalRow::take_changed`] was
+    /// last called.
     is_stale: bool,
     /// The failures that caused outages, with their times. Each outage contributes the failure that
     /// started it, and then the first failure of every other kind.
@@ -112,7 +113,8 @@ impl<C: ResultAccumulator> AgentReplay<C> {
     }
 }
 
-/// Returns the target that a record belongs to, if that target is in `scope`.
+/// Returns the target that was called `name` at time `at`, or `None` if there is no such target in
+/// `scope`.
 fn find_target<'w>(
     scope: &'w Scope,
     matcher: &'w Matcher,
@@ -141,7 +143,7 @@ fn row_updater<'w, C: ResultAccumulator>(
         let is_migrated = scope.catalogue.predates(at);
         let row = match rows.get_mut(&known.label) {
             Some(row) => row,
-            // Don't create a row for a target whose first record from this agent comes after the
+            // Don't start tracking this agent-target pair if its first record comes after the
             // requested time window.
             None if at >= scope.window.until && !is_migrated => return,
             None => {
@@ -181,8 +183,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 }
 
 impl<C: ResultAccumulator> HistoricalRow<C> {
-    /// Creates the state of a target that has no results yet. The agent is expected to probe it
-    /// during the `assigned` periods, starting at `from`.
+    /// Creates the history of an agent-target pair that has no results yet. From time `from` on,
+    /// the agent is expected to probe the target during the `assigned` periods.
     pub(super) fn new(
         scope: &Scope,
         target: &CatalogueTarget,
@@ -209,22 +211,22 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let known = self.counts.iter().position(|(known, _)| known.as_ref() == group);
         let index = known.unwrap_or(self.counts.len());
         if known.is_none() {
-            // Reserve only one entry, because the statistics are large and most targets never
-            // change their group.
+            // Avoid `Vec`'s usual over-allocation. There is one large entry for each group that the
+            // target has been in, and most targets never change groups.
             self.counts.reserve_exact(1);
             self.counts.push((group.cloned(), C::default()));
         }
         &mut self.counts[index].1
     }
 
-    /// Updates `claimed` with a new record. A period is "claimed" if the agent reported results for
-    /// the target during it, although the target was not assigned to the agent.
+    /// Uses a new record to update `claimed`: the periods in which the agent reported results for
+    /// the target without being assigned to it.
     fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
         let open = if self.is_claiming { self.claimed.last_mut() } else { None };
         if self.assigned.contains(at) {
-            // The target is now assigned to the agent. If the latest period in `claimed` is still
-            // open and ended less than one probe interval ago, extend it up to this record, so that
-            // the timeline has no gap.
+            // The target is now assigned to the agent, which ends any open period of probing
+            // without an assignment. If that period's last record is less than one probe interval
+            // old, extend the period up to this record, so that the timeline has no gap.
             if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
                 open.until = open.until.max(at);
             }
@@ -233,9 +235,10 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
 
         self.is_claiming = record != RowRecord::Ended;
-        // Older releases didn't store which agents probe each target. For a record from that time,
-        // assume that the agent had always been assigned the target, and start the period at time
-        // zero. Only the records themselves then show when it was actually probing.
+        // Older releases didn't store which agents probe each target. For a record from such a
+        // release, assume that the target had always been assigned to this agent, so start the
+        // period at time zero. The records themselves still show when the agent was actually
+        // probing.
         let from = if is_migrated { Wall(0) } else { at };
         let until = if self.is_claiming { self.timeline.valid_until() } else { at };
         match open {
@@ -246,7 +249,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     }
 
     /// Records `failure` as a cause of the current outage, unless the outage already has a cause of
-    /// that kind. Does nothing if the agent doesn't see the target down. Only the newest
+    /// that kind. Does nothing unless the target is down according to this agent. Only the newest
     /// `max_causes` entries are kept.
     fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
         let Some((State::Down, since)) = self.timeline.decided() else { return };
@@ -264,8 +267,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         keep_latest(&mut self.causes, max_causes);
     }
 
-    /// Returns whether the timeline or its staleness has changed since the last call, and clears
-    /// the dirty flag.
+    /// Returns whether the timeline has changed since the last call, which includes its latest
+    /// result becoming or ceasing to be stale. Clears the dirty flag.
     pub fn take_changed(&mut self, now: Wall) -> bool {
         let age = self.timeline.last.map(|last| now.since(last));
         let is_stale = age.is_none_or(|age| age > stale_after(self.timeline.interval));
@@ -279,8 +282,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-    /// Returns when the target was unassigned from the agent, if that happened while the agent's
-    /// last result for it was still fresh.
+    /// Returns when the target was unassigned from the agent. Returns `None` unless this happened
+    /// shortly after the agent's last probe, before that probe's result became stale.
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
@@ -292,9 +295,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let mut timeline = self.timeline.clone();
         timeline.mark_stale_if_overdue(now);
         if let Some(withdrawn_at) = self.withdrawn_after_last_probe() {
-            // If the agent was down when the target was unassigned, it never records that it
-            // stopped probing. Mark its last result as stale here, so that the timeline doesn't
-            // change retroactively if the target is assigned again.
+            // An agent that is not running when a target is unassigned never records that it
+            // stopped probing the target. Mark the last result as stale from that time, so that the
+            // timeline doesn't change retroactively if the target is assigned again.
             timeline.mark_stale(withdrawn_at);
         }
         let counted =

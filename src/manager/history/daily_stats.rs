@@ -19,7 +19,8 @@ use crate::model::{Name, Wall};
 use crate::sys::files;
 
 const FILE: &str = "days.json";
-/// The maximum number of days kept per target. The newest are kept, regardless of the current time.
+/// The maximum number of days of statistics kept per target. The latest days with data are kept,
+/// however old they are.
 const DAYS_MAX: usize = 366;
 /// The maximum number of state changes kept per target.
 const CHANGES_MAX: usize = 1_000;
@@ -30,12 +31,12 @@ const LETTERS: [(char, State); 4] =
 /// Probe counts summed over all agents, keyed by days since the Unix epoch.
 pub type Days = BTreeMap<u64, Probes>;
 
-/// The contents of `days.json`. The default value stands for a missing file.
+/// The contents of `days.json`. The default value is used if the file is missing.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct DailyStats {
     /// The saved targets, sorted by name after loading to allow binary search.
     targets: Vec<SavedTarget>,
-    /// The time up to which the saved state changes are complete.
+    /// The saved state changes include every change up to this time.
     until: Option<Wall>,
 }
 
@@ -43,7 +44,8 @@ pub struct DailyStats {
 struct SavedTarget {
     /// The name that identifies the target uniquely among all current and former targets.
     name: Name,
-    /// The target's ID, which earlier releases did not save.
+    /// The target's ID, or `None` if the file was written by an earlier release that did not save
+    /// IDs.
     id: Option<TargetId>,
     /// Daily probe counts, encoded by [`encode_days`].
     days: String,
@@ -63,8 +65,8 @@ impl DailyStats {
         saved.with_current_labels(catalogue)
     }
 
-    /// Renames the targets according to `catalogue`, and drops the data that the user removed with
-    /// `remove --with-data`.
+    /// Updates each target's name to its current name in `catalogue`, and drops the data that the
+    /// user removed with `remove --with-data`.
     pub fn with_current_labels(mut self, catalogue: &Catalogue) -> DailyStats {
         let until = self.until.unwrap_or_default();
         self.targets.retain_mut(|saved| {
@@ -101,7 +103,7 @@ impl DailyStats {
         oldest
     }
 
-    /// Moves the file aside if it is corrupt, so that a new one can be written.
+    /// Renames the daily statistics file if it is corrupt, so that a new one can be written.
     pub fn move_aside_if_corrupt(data: &Path) -> Result<()> {
         files::load_state::<DailyStats>(&data.join(FILE), "daily statistics").map(drop)
     }
@@ -110,10 +112,11 @@ impl DailyStats {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Builds the next version of the file from the current `targets`, whose data is complete up to
+    /// Returns the daily statistics to save, built from `targets`, whose data is complete up to
     /// `until`.
     ///
-    /// Targets that have left the fleet are carried over for a year, in case they are added again.
+    /// The statistics of targets that have left the fleet are kept for a year, in case those
+    /// targets are added again.
     pub fn updated<'n>(
         &self,
         until: Wall,
@@ -150,9 +153,9 @@ impl DailyStats {
         Some(&self.targets[index])
     }
 
-    /// Returns a target's state changes, taking those before `from` from the saved statistics and
-    /// the rest from `known`. The changes in `known` are computed from the stored records, which
-    /// may be incomplete before `from`.
+    /// Returns a target's state changes by combining two sources: the saved statistics for the time
+    /// before `from`, and `known` for the rest. `known` holds the changes computed from the stored
+    /// records, which may be incomplete before `from`.
     pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
@@ -169,8 +172,8 @@ impl DailyStats {
         changes
     }
 
-    /// Merges a target's saved daily probe counts into `counted`, which holds the counts from its
-    /// records. For each day, the source with more probes is used.
+    /// Merges a target's saved daily probe counts into `counted`, the counts that were computed
+    /// from the stored records. If both have an entry for a day, the one with more probes wins.
     pub fn days(&self, target: &Name, mut counted: Days) -> Days {
         let saved = self.target(target).map(|target| decode_days(&target.days));
         for (day, saved) in saved.unwrap_or_default() {
@@ -187,8 +190,8 @@ impl DailyStats {
 }
 
 impl SavedTarget {
-    /// Deletes the state changes within the `forgotten` periods, and the probe counts of the days
-    /// that overlap those periods.
+    /// Deletes the data for the periods in `forgotten`: all state changes within them, and the
+    /// probe counts of every day that overlaps one.
     fn forget(&mut self, forgotten: &Spans) {
         if forgotten.is_empty() {
             return;

@@ -1,5 +1,5 @@
-//! Drops the entries in the catalogue (the history of the fleet's configuration) that no record or
-//! daily statistic refers to any more.
+//! Prunes the catalogue, which is the history of the fleet's configuration. An entry is dropped
+//! once no record or daily statistic refers to it.
 
 use std::path::Path;
 use std::sync::Arc;

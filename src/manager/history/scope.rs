@@ -22,8 +22,9 @@ pub struct Scope {
     pub changes_max: usize,
     /// Whether to skip the history files that begin after the end of `self.read`.
     pub(crate) skips_later_records: bool,
-    /// The targets, keyed by a name that is unique among current and former targets. A target that
-    /// has been removed from the fleet is included if it was removed after `self.read` began.
+    /// The targets, keyed by a name that is unique among current and former targets. A former
+    /// target is included only if it was still in the fleet at the start of the period `self.read`,
+    /// or later.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
 }
@@ -33,7 +34,7 @@ pub struct ScopeTarget {
     pub host: u64,
     /// The maintenance periods within the window, in the order in which they were added.
     pub(crate) maintenance: Vec<MaintenancePeriod>,
-    /// The maintenance periods that don't count towards uptime.
+    /// The maintenance periods that are excluded from the uptime calculation.
     pub excluded: Spans,
 }
 
@@ -43,8 +44,8 @@ impl Scope {
     ///
     /// # Errors
     ///
-    /// Fails if a target has more than `EXCLUDED_MAX` maintenance periods in the window that are
-    /// excluded from uptime.
+    /// Fails if, within `window`, a target has more than `EXCLUDED_MAX` maintenance periods that
+    /// don't count towards uptime.
     pub fn new(window: Span, fleet: &Fleet, changes_max: usize) -> Result<Scope> {
         let catalogue = fleet.catalogue();
         let read = Span { from: window.from.before(catalogue.lookback(window.from)), ..window };
@@ -67,14 +68,14 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Skip the later records only if the catalogue covers the whole window. Otherwise the
-        // catalogue may not know when a target was added, and those records are the only way to
-        // tell that it was added after the window.
+        // Skip the records after the window only if the catalogue (the history of the fleet's
+        // configuration) covers the whole window. Otherwise it may not say when a target was added,
+        // and only those records can show that the target was added after the window.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }
 
-    /// Returns the period for which the histories must be replayed.
+    /// Returns the period whose stored records must be replayed.
     pub(super) fn replayed(&self) -> Span {
         if self.skips_later_records {
             self.read

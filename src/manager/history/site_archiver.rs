@@ -1,9 +1,9 @@
-//! Saves each site's timeline before the records that it is derived from are deleted. This is only
-//! needed if the manager runs without `--http`.
+//! Saves the outage timeline of each site (an agent's host and network) before the underlying
+//! records are deleted. This is only needed if the manager runs without `--http`.
 //!
 //! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Without it,
-//! computing them requires a replay of all records, which is expensive. This module therefore does
-//! so rarely, and only once the histories have reached half of their size limit.
+//! computing the timelines requires an expensive replay of all records. This module therefore saves
+//! them rarely, and only once the histories have reached half of their size limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,15 +20,16 @@ use crate::model::stats::charts::Series;
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// How long after startup to wait before the first replay, so that agents can deliver their
-/// backlogs.
+/// How long after startup to wait before the first replay of the stored records, so that agents
+/// have time to deliver their backlogs.
 const FIRST_DELAY: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_secs(3600);
 /// The minimum pause between two replays of the stored records, as a multiple of the previous
 /// replay's duration.
 const PAUSE_FACTOR: u32 = 200;
 
-/// A result accumulator that discards probe statistics, which the timelines of sites don't need.
+/// A result accumulator that discards all results, because site timelines don't need probe
+/// statistics.
 #[derive(Default)]
 struct NoStatistics;
 
@@ -36,7 +37,7 @@ impl ResultAccumulator for NoStatistics {
     fn add(&mut self, _at: Wall, _now: Wall, _answered_us: Option<u64>, _is_estimate: bool) {}
 }
 
-/// Spawns the thread that saves the timelines.
+/// Spawns the thread that periodically saves the outage timeline of each agent's site.
 pub(crate) fn start(core: &Arc<Core>) -> Result<()> {
     let core = Arc::clone(core);
     threads::start("sites", STACK_BYTES, move || run(&core))?;
@@ -54,8 +55,9 @@ fn run(core: &Core) {
     }
 }
 
-/// Replays the histories and saves the sites' timelines before the records behind them are deleted.
-/// Does nothing until the histories have reached half of their size limit.
+/// Saves the outage history of each site (an agent's location), so that it survives the deletion of
+/// the records that it is computed from. Does nothing until the stored records take up half of
+/// their size limit.
 pub(super) fn save_if_needed(core: &Core) -> Result<()> {
     if core.fleet_path().is_none() || !core.is_history_half_full()? {
         return Ok(());

@@ -19,13 +19,14 @@ use crate::model::{Id, Name, Wall};
 use crate::sys::files;
 
 const FILE: &str = "sites.json";
-/// The maximum number of outages saved per site. The same limit applies to the periods in which the
-/// site's agent was running.
+/// The maximum number of outages that are saved for each site (an agent's location). The same limit
+/// applies to the number of saved periods in which the agent was running.
 const SAVED_MAX: usize = 1_000;
-/// How much of each site's timeline is saved. Anything older is dropped.
+/// How far back the saved availability history of each agent's site goes. Anything older is
+/// dropped.
 const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 
-/// The availability of one site within a period.
+/// The availability of one site (an agent's location) within a period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SiteReport {
     /// The name of the site's agent.
@@ -33,7 +34,7 @@ pub(crate) struct SiteReport {
     pub uptime: Uptime,
     /// The outages, oldest first, clipped to the period.
     pub outages: Vec<SiteOutage>,
-    /// Whether the last outage had not ended by the end of the period.
+    /// Whether the last outage was still ongoing at the end of the period.
     pub is_down: bool,
 }
 
@@ -78,7 +79,7 @@ pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOut
     all
 }
 
-/// Converts a site's timeline to a list of state changes, as used for targets.
+/// Converts a site's timeline to a list of state changes, in the same form as a target's timeline.
 fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     let down: Vec<Span> = timeline.outages.iter().map(SiteOutage::span).collect();
     let edges = down.iter().chain(&timeline.running).flat_map(|span| [span.from, span.until]);
@@ -102,7 +103,7 @@ fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     changes
 }
 
-/// The contents of `sites.json`. The default value stands for a missing file.
+/// The contents of `sites.json`. The default value is used if the file is missing.
 #[derive(Debug, Default)]
 pub(crate) struct SavedSites {
     sites: Vec<SavedSite>,
@@ -112,9 +113,8 @@ pub(crate) struct SavedSites {
 
 #[derive(Debug)]
 struct SavedSite {
-    /// The ID of one of the agent's histories. It is used instead of the agent's name because it
-    /// survives a rename. If the agent is removed along with its data, no history has this ID any
-    /// more.
+    /// The ID of one of the agent's histories. Unlike the agent's name, the ID survives a rename.
+    /// It no longer matches any history once the agent has been removed along with its data.
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
@@ -124,9 +124,9 @@ object_fields!(SavedSites: sites, until);
 object_fields!(SavedSite: id, running, outages);
 
 impl SavedSites {
-    /// Collects the last year of each site's timeline. A site is identified by the ID of one of its
-    /// agent's histories rather than by the agent's name, so that renaming the agent doesn't affect
-    /// it.
+    /// Collects the last year of the outage timeline of each site (an agent's host and network).
+    /// Sites are keyed by the ID of one of the agent's histories rather than by name, so that they
+    /// survive a rename of the agent.
     pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
@@ -150,9 +150,11 @@ impl SavedSites {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Completes a site's `known` timeline, which may have gaps before `from` because records are
-    /// missing. That earlier part is replaced with the site's saved timeline. The site is looked up
-    /// by `ids`, the IDs of its agent's histories.
+    /// Replaces the part of `known` before `from` with the site's saved timeline. `known` is the
+    /// timeline built from records, which may be missing before `from`.
+    ///
+    /// The saved timeline is looked up by `ids`, the history IDs of the site's agent. If there is
+    /// none, `known` is returned unchanged.
     pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;

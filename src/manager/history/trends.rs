@@ -1,8 +1,9 @@
 //! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
-//! A background thread replays the last 90 days of every history and then tails them. When the
-//! fleet changes, or a clock correction moves the timestamps of stored records, the thread replays
-//! everything again. Until it finishes, queries are answered from the previous data.
+//! A background thread replays the last 90 days of each agent's stored records, and then follows
+//! new records as they are written. When the fleet changes, or a clock correction moves the
+//! timestamps of stored records, the thread replays everything again. Until that replay finishes,
+//! queries are answered from the previous data.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -36,7 +37,7 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
 /// time window that extends this far into the future, so that it covers new records until the next
 /// reload.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
-/// The maximum number of records read from one epoch in one poll.
+/// The maximum number of records read from one agent run (epoch) in one poll.
 const RECORDS_PER_EPOCH: usize = 2_000;
 /// The maximum number of records read from all histories in one poll.
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
@@ -78,13 +79,14 @@ pub struct TrendData {
 
 /// The probe counters that are exported as metrics.
 ///
-/// They are saved together with the position of the last record counted in each agent run, so that
-/// counting resumes after a restart without missing any records.
+/// The counters are saved together with the position of the last counted record in each agent run.
+/// This lets counting resume after a restart without missing any records.
 #[derive(Clone, Default)]
 pub struct Counters {
-    /// The sequence number of the last record counted, for each agent run.
+    /// For each run of each agent, the sequence number of the last record that the counters
+    /// include.
     counted: Positions,
-    /// The counters for each agent and target.
+    /// The probe counters, keyed by agent name and target name.
     pub rows: BTreeMap<(Name, Name), Arc<Tally>>,
 }
 
@@ -133,7 +135,8 @@ impl Trends {
     /// Reads newly stored records and brings all timelines up to `now`. The recomputation is
     /// rate-limited (see [`Cached`]), so the timelines may lag slightly.
     pub fn refresh(&self, core: &Core, now: Wall) {
-        // Don't block the caller while the background thread is reading.
+        // Use `try_lock` and skip the read if the background thread is already reading, so that the
+        // caller doesn't block.
         if let Ok(mut reader) = self.reader.try_lock() {
             if let Err(error) = reader.read_new(core, self, now) {
                 core.report_failure(error.to_string());
@@ -155,7 +158,8 @@ impl Trends {
         Ok(trends)
     }
 
-    /// Runs the background thread, which polls the histories and saves periodically.
+    /// The background thread's main loop, which reads new records and periodically saves the
+    /// statistics.
     fn run(&self, core: &Core) {
         if let Err(error) = DailyStats::move_aside_if_corrupt(core.data()) {
             core.report_failure(error.to_string());
@@ -232,20 +236,21 @@ impl HistoryReader {
         Ok(true)
     }
 
-    /// Replays the last 90 days from scratch, and continues reading from where the replay ends.
-    /// Records that the metric counters already include are not counted again.
+    /// Rebuilds the statistics by replaying the last 90 days of records. New records are then read
+    /// from where the replay ended. Records that the metric counters already include are not
+    /// counted again.
     fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
-        // Save the statistics first, because some of the records behind them may have been deleted
-        // since the last replay. `HistoryWindow::read` uses the saved statistics in place of those
-        // records.
+        // Save the current statistics first, because some of the records that they were computed
+        // from may have been deleted since the last replay. `HistoryWindow::read` uses the saved
+        // statistics in place of those records.
         trends.save(core);
         if self.tail.is_none() {
             trends.lock_data().counters = Counters::load(core.data())?;
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // The replay skips all records from before its period. Treat them as already read by
-        // starting each read position at the beginning of the period.
+        // The replay skips all records from before `scope.read.from`. Start the read positions
+        // there, so that the skipped records are treated as already read.
         let mut progress = ReplayProgress {
             last: positions(core.data(), scope.read.from)?,
             ..ReplayProgress::default()
@@ -305,8 +310,9 @@ struct ReplayProgress {
 impl ReplayProgress {
     fn advance(&mut self, run: RunId, span: SeqSpan) {
         let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // Count only the gaps between records of the same agent run as missing. Any records before
-        // a run's first stored record were deleted on purpose.
+        // Count a gap in the sequence numbers as missing records only if the previous record is
+        // from the same agent run. Anything before a run's first stored record was deleted on
+        // purpose.
         if self.run.replace(run) == Some(run) {
             self.missing += span.first.saturating_sub(last + 1);
         }
@@ -314,7 +320,8 @@ impl ReplayProgress {
 }
 
 impl HistoryWindow<Charts> {
-    /// Returns whether this data was built for `fleet` and its window has not ended.
+    /// Returns whether this data was built for `fleet` and `now` is before the end of the period
+    /// that it covers.
     fn is_current(&self, fleet: &Arc<Fleet>, now: Wall) -> bool {
         Arc::ptr_eq(&self.fleet, fleet) && now < self.scope.window.until
     }
@@ -392,8 +399,7 @@ impl HistoryWindow<Charts> {
         self.uptime(target, agent, Span { from: now.before(DAY * days), until: now }, selection)
     }
 
-    /// Returns the start of the earliest period in which the target is known to have been up, slow
-    /// or down.
+    /// Returns the earliest time at which the target had a known state (up, slow or down).
     pub fn since(&self, target: &Name, selection: &Selection) -> Option<Wall> {
         let changes = self.changes(target, None, self.scope.read.from, selection);
         changes.iter().find(|(_, state)| state.is_responding().is_some()).map(|(at, _)| *at)
@@ -405,8 +411,8 @@ impl HistoryWindow<Charts> {
         let counted = (first..).zip(self.probes(target, None, Series::Days, now, selection));
         let counted: Days = counted.filter(|(_, bar)| bar.probes > 0).collect();
         let mut days = self.saved.days(target, counted.clone());
-        // Keep a saved day only if the target belonged to the selected groups for the whole day,
-        // because a day's counts can't be split.
+        // Keep a day's saved counts only if the target belonged to the selected groups for that
+        // whole day, because the counts can't be split into parts of a day.
         let selected = self.selected_spans(target, selection);
         days.retain(|day, _| selected.covers(day_span(*day)));
         for (day, probes) in counted {
@@ -438,7 +444,8 @@ impl Counters {
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
 
-    /// Adds a record to the counters, and notes it as the last record counted for `run`.
+    /// Adds a record to the metric counters, and remembers its sequence number as the last one
+    /// counted for this run of the agent.
     fn take(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
         match &record.body {
@@ -463,8 +470,8 @@ impl Counters {
         }
     }
 
-    /// Returns the counters for `agent` and the target that was named `target` at time `at`,
-    /// creating them if necessary. Returns `None` if the catalogue knows of no such target.
+    /// Returns the counters for an agent-target pair, creating them if necessary. `target` is the
+    /// name that the target had at time `at`. Returns `None` if no target had that name.
     fn tally(
         &mut self,
         agent: &Name,

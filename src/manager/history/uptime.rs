@@ -11,7 +11,7 @@ use crate::model::Wall;
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 
-/// One outage of a target, clipped to a window.
+/// One outage of a target, clipped to the time window being examined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DownSpan {
     pub from: Wall,
@@ -32,7 +32,8 @@ pub struct Uptime {
     pub known_ms: u64,
     /// The part of `known_ms` in which the state was down.
     pub down_ms: u64,
-    /// Downtime during excluded maintenance. It is not part of `known_ms` or `down_ms`.
+    /// Downtime during maintenance windows that are excluded from uptime. It is not part of
+    /// `known_ms` or `down_ms`.
     pub excluded_ms: u64,
     /// The outages, oldest first. After `merge` they may be out of order, because it only
     /// concatenates the lists.
@@ -150,8 +151,8 @@ pub mod tests {
         sums(&Uptime::new(window, &excluded, &combine_rows(&when(rule), &rows).changes))
     }
 
-    /// Returns the number of outages, the longest one in seconds, the number that have ended, and
-    /// the total duration of those in seconds.
+    /// Returns `(number of outages, longest outage, number of ended outages, total duration of
+    /// ended outages)`. Durations are in seconds.
     pub fn sums(uptime: &Uptime) -> (u64, u64, u64, u64) {
         let outages = &uptime.outages;
         assert_eq!(uptime.down_ms, outages.iter().map(|o| o.ms).sum::<u64>());

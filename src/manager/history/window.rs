@@ -55,7 +55,7 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// Writes the JSON fields that reports and the API have in common.
+    /// Writes the outage's JSON fields that appear both in reports and in the HTTP API.
     pub(crate) fn write(&self, o: &mut Object<'_>) {
         let cause = self.cause.as_ref();
         o.field("target", &self.target)
@@ -97,8 +97,8 @@ pub struct HistoryWindow<C> {
     /// All agent-target pairs, sorted. `plan` and `timelines` refer to a pair by its index in this
     /// list.
     rows: Vec<RowName>,
-    /// The number of agent-target pairs in `replays` when `rows` was last rebuilt. Pairs are never
-    /// removed, so a different count means that there are new ones.
+    /// The number of agent-target pairs that `replays` held when `rows` was last rebuilt. Pairs are
+    /// never removed, so comparing counts is enough to detect new ones.
     listed_row_count: Option<usize>,
     plan: FleetLayout,
     timelines: FleetTimelines,
@@ -134,8 +134,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             past.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
             let mut agent_replay = AgentReplay::new(&past.scope, &agent, &dir);
-            // Look up the agent's last run that ended before the window, because the window may
-            // begin in the middle of a site outage.
+            // Find out when the agent last stopped before the queried period, because the period
+            // may begin in the middle of an outage of the agent's site.
             if let Some((epoch, end)) =
                 replay::last_end_before(&dir, &clocks, past.scope.read.from)?
             {
@@ -198,8 +198,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             // timelines.
             changed.clone_from(&self.rows);
         }
-        // For a window in the past, check staleness as of the window's end, so that its results
-        // don't go stale as time passes.
+        // If the queried period lies in the past, check staleness as of its end. Otherwise its
+        // results would be considered stale merely because time has passed since then.
         let measured_at = now.min(self.scope.window.until);
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
@@ -229,8 +229,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         changed
     }
 
-    /// Rebuilds the list of agent-target pairs that have records or are configured, and resets
-    /// their evaluated timelines.
+    /// Rebuilds the list of agent-target pairs, and resets the timelines that were computed for
+    /// them. A pair is listed if it has records, or if the agent was assigned to the target during
+    /// the time window.
     fn rebuild_rows(&mut self) {
         let recorded = self.replays.iter().flat_map(|(agent, replays)| {
             let targets = replays.values().flat_map(|agent_replay| agent_replay.rows.keys());
@@ -259,9 +260,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.timelines = FleetTimelines::new(&self.plan);
     }
 
-    /// Returns the periods in which `target` was assigned to `agent`. Omits the periods in which
-    /// this name belonged to an agent that has since been renamed, because those are listed under
-    /// that agent's new name.
+    /// Returns the periods in which `target` was assigned to `agent`.
+    ///
+    /// If an agent that has since been renamed once had the name `agent`, its periods are omitted,
+    /// because they are listed under its new name.
     fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
         let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
         let names = AgentNames::only(agent);
@@ -318,13 +320,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         })
     }
 
-    /// Returns the periods in which `selection` included the target.
+    /// Returns the periods in which `target` was part of `selection`. This can change over time,
+    /// for example when the target moves to another group.
     pub(crate) fn selected_spans(&self, target: &Name, selection: &Selection) -> Spans {
         self.scope.catalogue.get(target).map(|known| selection.spans_of(known)).unwrap_or_default()
     }
 
-    /// Returns the agent's replayed rows for the target, one per machine that has run under the
-    /// name `agent`.
+    /// Returns the replayed results of `agent` for `target`. There is one item for each machine
+    /// that has used the name `agent`.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
         let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
         replays.filter_map(|agent_replay| agent_replay.rows.get(target).map(|row| &**row))
@@ -366,8 +369,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if agent.is_some() || since >= complete_from {
             return restrict(Cow::Borrowed(changes), &selected);
         }
-        // End the timeline when the target was removed, because the saved timeline may predate the
-        // removal.
+        // Cut the timeline off at the target's removal. The saved timeline may have been written
+        // before the removal, and so may not include it.
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
         let lifetime = Span { from: Wall(0), until: removed.unwrap_or(Span::ALL.until) };
         let spliced = self.saved.timeline(target, changes, complete_from);
@@ -389,8 +392,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
     }
 
-    /// Returns the outages of a target as `agent` measured them, including those caused by a
-    /// failure of the agent's internet connection or of a dependency.
+    /// Returns all of a target's outages as measured by `agent`. This includes outages that were
+    /// caused by a failure of the agent's internet connection or of a target that this one depends
+    /// on.
     pub fn measured_outages(
         &self,
         target: &Name,
@@ -408,8 +412,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         .outages
     }
 
-    /// Returns the fleet's agents whose records for part of the window were deleted, each with the
-    /// time of its oldest remaining record.
+    /// Returns the fleet's agents for which the records from part of this time window have been
+    /// deleted. Each agent is paired with the time of its oldest remaining record.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
         let mut deleted = Vec::new();
         for (agent, &from) in &self.certain_from {
@@ -431,8 +435,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     /// Returns the periods within the window in which `agent` (or any agent, if `None`) was
-    /// scheduled to probe the target. Only the times at which `selection` included the target
-    /// count.
+    /// scheduled to probe `target`. Periods in which the target was not part of `selection` are
+    /// left out.
     pub(crate) fn scheduled(
         &self,
         target: &Name,
@@ -452,10 +456,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(scheduled).intersection(&self.selected_spans(target, selection))
     }
 
-    /// Returns the periods within the window in which the target was in the fleet or had results.
+    /// Returns the periods within the queried time window in which the target was in the fleet or
+    /// had results.
     ///
-    /// If the target predates the recorded history of the fleet, the time at which it was added is
-    /// unknown, so the time at which probing was first scheduled is used instead.
+    /// If the target is older than the recorded history of the fleet, we don't know when it was
+    /// added. It is then assumed to exist from the time its probing was first scheduled.
     pub(crate) fn existed(&self, target: &Name, selection: &Selection) -> Spans {
         let catalogue = &self.scope.catalogue;
         let Some(known) = catalogue.get(target) else { return Spans::default() };
@@ -506,8 +511,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .collect()
     }
 
-    /// Completes an outage with the agents that observed it and the failure that was recorded
-    /// closest to its start.
+    /// Builds an `Outage` from a period of downtime, by adding the agents that observed it and the
+    /// failure that was recorded closest to its start.
     fn describe_outage(
         &self,
         outage: DownSpan,
@@ -546,10 +551,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Returns the availability of each site within `window`. Current sites come first, in the
-    /// order of the fleet file, followed by former sites that were monitored during `window`. Each
-    /// report covers only the time during which the site belonged to `selection`, the selected subset of
-    /// the fleet.
+    /// Returns the availability of each site (an agent's location) within `window`.
+    ///
+    /// Current sites come first, in the order of the fleet file, followed by former sites that were
+    /// monitored during `window`. Each report covers only the time during which the site was in the
+    /// part of the fleet that `selection` describes.
     pub(crate) fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
@@ -574,11 +580,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
     }
 
-    /// Returns the periods in which an agent's site belonged to `selection`.
+    /// Returns the periods in which an agent's site (its location) belonged to `selection`.
     ///
-    /// A site belongs to a group only while its agent is a member of the group or probes one of the
-    /// group's targets. Other periods are left out, because the same agent name may then have
-    /// referred to another customer's site.
+    /// If the selection consists only of groups, these are the periods in which the agent was a
+    /// member of a selected group or probed one of its targets. At other times, the same agent name
+    /// may have referred to another customer's site. Any other selection includes the site at all
+    /// times.
     fn site_periods(&self, agent: &Name, selection: &Selection) -> Spans {
         if !selection.has_only_groups() {
             return Spans::new(vec![Span::ALL]);
@@ -591,8 +598,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods)
     }
 
-    /// Returns the timeline of an agent's site as of `now`. Periods whose records have been deleted
-    /// are filled in from the saved timeline.
+    /// Returns when an agent's site (its host, LAN and internet connection) was up or down, as of
+    /// `now`. Periods whose records have been deleted are filled in from the saved timeline.
     pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
         let Some(replays) = self.replays.get(agent) else { return SiteTimeline::default() };
         let histories: Vec<&SiteRecords> =
@@ -631,7 +638,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         context
     }
 
-    /// Returns the timelines of all sites in the form in which they are saved.
+    /// Returns the availability timeline of each agent's site, converted for saving to disk.
     pub(super) fn sites_to_save(&self, now: Wall) -> SavedSites {
         let timelines = self
             .replays

@@ -48,8 +48,8 @@ impl Core {
     }
 
     fn generate_heartbeat_secret(&self) -> String {
-        // The input only has to be unique, not unpredictable, because the secret is derived from it
-        // with the manager's private key.
+        // This string must be unique, but may be predictable, because deriving the secret from it
+        // requires the manager's private key.
         let unique = format!("heartbeat {} {}", self.now().0, clock::random());
         format_secret(&self.identity.derive(&unique))
     }

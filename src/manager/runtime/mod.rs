@@ -35,8 +35,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
-/// Number of housekeeping rounds between deletions of old history. Agent state is also saved only
-/// this often, because more frequent saves would account for half of all disk writes.
+/// Old history is deleted once every this many housekeeping rounds. Agent state is saved at the
+/// same interval, because saving it more often would account for half of all disk writes.
 const RETAIN_ROUNDS: u64 = 60;
 
 /// The state of the file from which the current fleet was loaded.
@@ -46,7 +46,8 @@ struct FleetFile {
     stamp: Option<Stamp>,
     /// The error from the last attempt to load the file. Loading is retried while this is set.
     error: Option<Error>,
-    /// The contents of the loaded file. Cleared once a copy has been saved for the next start.
+    /// The contents of the loaded fleet file, or `None` once a copy has been saved for the
+    /// manager's next start.
     unsaved: Option<Vec<u8>>,
     /// The catalogue (the history of fleet changes) as it was last saved to the data directory.
     saved_catalogue: Option<Arc<Catalogue>>,
@@ -183,8 +184,9 @@ impl Core {
 
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // Save the catalogue before overwriting the copy of the fleet file. After an upgrade from a
-        // release without a catalogue, the old copy is needed to create one.
+        // Save the catalogue (the history of changes to the fleet) before overwriting the saved
+        // copy of the fleet file. After an upgrade from a release that had no catalogue, the old
+        // copy is needed to create one.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;
@@ -212,8 +214,9 @@ impl Core {
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // Also save in the first round after startup, to record a recent timestamp. After a reboot,
-        // a host without a real-time clock uses it as a lower bound for the current time.
+        // Save each agent's state in the first round after startup too, so that a recent timestamp
+        // is on disk. After a reboot, a host without a real-time clock uses that timestamp as a
+        // lower bound for the current time.
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();

@@ -71,12 +71,12 @@ impl Core {
         Ok(())
     }
 
-    /// Returns a warning for each target with a private address that is probed from several
-    /// networks, since the address may be a different device in each.
+    /// Returns a warning for each target whose private address is probed from several networks,
+    /// because the address may belong to a different device in each network.
     ///
-    /// The manager avoids this problem by restricting such targets to the agents that reach them.
-    /// If it could not save those restrictions in the fleet file, this returns a warning about that
-    /// too.
+    /// The manager avoids this problem by restricting such targets to the agents that can reach
+    /// them. If it could not save those restrictions in the fleet file, the result includes a
+    /// warning about that too.
     pub(crate) fn private_address_warnings(&self) -> Vec<String> {
         let fleet = self.fleet();
         let ambiguous = self.board().ambiguous_targets();

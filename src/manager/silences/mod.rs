@@ -88,8 +88,9 @@ impl Muted<'_> {
             _ => &self.active,
         };
 
-        // For a query about the past, look up the name that the target had then, because
-        // maintenance windows use that name. Silences always use the current name.
+        // For a time in the past, look up the name that the target had at that time, because
+        // maintenance windows are matched against it. Silences are always matched against the
+        // current name.
         let past = self.others.filter(|_| at != self.now);
         let known = past.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
         let historical = known.map_or(target, |known| known.name_and_group_at(at));
@@ -102,7 +103,7 @@ impl Muted<'_> {
         None
     }
 
-    /// Returns the maintenance periods within `window` that reports exclude from a target's uptime.
+    /// Returns the maintenance periods within `window` that are excluded from the target's uptime.
     pub(crate) fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
         let fleet = self.others.map(|(_, fleet)| fleet).filter(|fleet| fleet.has_had_maintenance());
         let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
@@ -127,8 +128,8 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The time of the last fleet edit whose target renames have been applied to the silences'
-    /// patterns. Renames in later edits are still pending.
+    /// The time of the last fleet edit that the silences' target patterns reflect. Targets that
+    /// were renamed in later edits still appear in the patterns under their old names.
     named_at: Option<Wall>,
 }
 
@@ -192,8 +193,8 @@ impl Silences {
         windows.chain(silences).filter(|at| *at > now).min()
     }
 
-    /// Returns the active and future silences and the current or next window of each maintenance
-    /// entry, sorted by start time.
+    /// Returns all active and future silences, plus the current or next occurrence of each
+    /// maintenance window, sorted by start time.
     pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<MutePeriod> {
         let mut entries = Vec::new();
         for window in fleet.maintenance.iter() {
@@ -247,7 +248,8 @@ impl Silences {
         }
     }
 
-    /// Stores one silence for each pattern of `new`.
+    /// Adds a separate silence for each target pattern in `new`, and returns a message that
+    /// describes them.
     fn silence(&mut self, new: MutePeriod, now: Wall, zone: &Zone) -> Result<String> {
         for pattern in &new.targets {
             for old in &mut self.silences {
@@ -278,7 +280,8 @@ impl Silences {
         Ok(message)
     }
 
-    /// Returns the patterns of the active `until_up` silences whose targets are all up.
+    /// Returns the target patterns of the active silences that should end now, because they have
+    /// `until_up` set and all their targets are up.
     pub fn recovered(
         &self,
         fleet: &Fleet,
@@ -323,11 +326,10 @@ impl Silences {
     }
 }
 
-/// Returns whether the silence for `pattern` should be lifted when the user asks to unsilence
-/// `request`.
+/// Returns whether a request to unsilence `request` should lift the silence on `pattern`.
 ///
-/// If one of the `silenced` patterns equals the request, only that one is lifted. Otherwise the
-/// request is treated as a wildcard, and all patterns that it matches are lifted.
+/// If `request` is itself one of the `silenced` patterns, only that silence is lifted. Otherwise
+/// `request` is treated as a wildcard, and lifts every silence whose pattern it matches.
 fn selects(request: &Pattern, pattern: &Pattern, silenced: &[Pattern]) -> bool {
     request == pattern || (!silenced.contains(request) && request.matches(pattern.as_str()))
 }
@@ -360,7 +362,8 @@ impl MutePeriod {
         (self.from..self.until).contains(&at)
     }
 
-    /// Formats the end of the period as text that can follow the word "until".
+    /// Formats the end of the period so that it can follow the word "until": either a local time or
+    /// `up again`.
     pub fn until_text(&self, zone: &Zone) -> String {
         match self.until_up {
             Some(_) => "up again".to_string(),
@@ -411,8 +414,8 @@ pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>>
     Ok(patterns)
 }
 
-/// Returns the part of the fleet that the command arguments select, or the whole fleet if there are
-/// none.
+/// Returns the part of the fleet that the command-line patterns in `texts` select. If `texts` is
+/// empty, the whole fleet is selected.
 pub fn select_part(texts: &[String], fleet: &Fleet) -> Result<Selection> {
     let patterns = resolve_patterns(texts, fleet)?;
     if patterns.is_empty() {

@@ -36,11 +36,11 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
-    /// Whether the agent had not connected at all since the manager started. If so, `heard` is the
-    /// manager's start time.
+    /// Whether this disconnection dates from the manager's startup, meaning that the agent had not
+    /// connected since then. If so, `heard` is the manager's start time.
     pub(crate) since_start: bool,
-    /// Whether the disconnection is blamed on an outage of the agent's site, for lack of another
-    /// explanation.
+    /// Whether the disconnection is assumed to be due to an outage at the agent's location, because
+    /// no other cause is known.
     pub(crate) unexplained: bool,
 }
 
@@ -66,14 +66,16 @@ pub struct ClockSetting {
     pub boot: String,
     /// The host's boot time according to the agent's clock, computed as wall time minus uptime.
     pub base_ms: i64,
-    /// The host's uptime at the first and the last record of the range.
+    /// The host's uptime in milliseconds at the first and last records to which this clock setting
+    /// applies.
     pub up_ms: Option<(u64, u64)>,
-    /// How far the agent's clock was ahead of the manager's, if this has been measured from a
-    /// keepalive.
+    /// How far the agent's clock was ahead of the manager's in milliseconds, as measured from a
+    /// keepalive. `None` if it has not been measured.
     pub ahead_ms: Option<i64>,
     /// Set by earlier releases if `ahead_ms` was inferred rather than measured.
     pub is_estimate: Option<bool>,
-    /// If set, `ahead_ms` is final and is no longer adjusted when the manager's clock is stepped.
+    /// `Some(true)` if `ahead_ms` is final, and is no longer adjusted when the manager's clock is
+    /// stepped. Otherwise `None`.
     pub is_settled: Option<bool>,
 }
 
@@ -94,11 +96,11 @@ pub struct AgentState {
     /// The ID of the host's latest boot, and the boot time in milliseconds on the manager's clock.
     /// Each update replaces the list with a single entry.
     pub boots: Vec<(String, i64)>,
-    /// Whether a keepalive has arrived since the state was loaded, allowing the agent's clock to be
-    /// compared with the manager's. This field is not saved to disk.
+    /// Whether the agent's clock has been compared with the manager's since this state was loaded.
+    /// The comparison happens when a keepalive arrives. This field is not saved to disk.
     pub has_compared: bool,
-    /// The uptime of the agent's host when its clock was last compared with the manager's, which
-    /// happens at each keepalive.
+    /// The uptime of the agent's host, in milliseconds, when its clock was last compared with the
+    /// manager's. The clocks are compared at each keepalive.
     pub compared_up_ms: Option<u64>,
     /// The clock offset for runs of the agent that have no entry in `clock_sets`.
     pub otherwise_ms: Option<i64>,
@@ -158,7 +160,8 @@ impl AgentState {
         }
     }
 
-    /// Ends the current disconnection, if there is one.
+    /// Records that the agent reconnected at `at`. Does nothing unless the agent is recorded as
+    /// disconnected.
     pub fn record_reconnect(&mut self, at: Wall) {
         if let Some(away) = self.away.last_mut() {
             away.until.get_or_insert(at);

@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The keys of `secrets` are the targets' names as of the fleet file edit made at this time. A
-    /// target that was renamed later is still listed under its old name.
+    /// The time of the fleet file edit from which the target names in `secrets` were taken. A
+    /// target that was renamed after this time is still listed under its old name.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -40,13 +40,15 @@ impl HeartbeatSecrets {
         self.secrets.get(target).map(String::as_str)
     }
 
-    /// Returns the secrets for the heartbeats of `fleet`. `generate` makes one for a new heartbeat.
+    /// Returns the secret of each heartbeat in `fleet`, calling `generate` for those that don't
+    /// have one yet.
     pub fn for_fleet(&self, fleet: &Fleet, generate: impl Fn() -> String) -> HeartbeatSecrets {
         let mut inherited = ByName::default();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
-            // If a rename (the `was` setting) merges two targets, keep the secret that was stored
-            // under the old name, because jobs already send their check-ins to its URL.
+            // If a rename (the `was` setting) merges two targets, both secrets map to the same
+            // name. Keep the one that was stored under the old name, because jobs already send
+            // their check-ins to the URL that contains it.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }
@@ -63,7 +65,8 @@ impl HeartbeatSecrets {
         HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
-    /// Gives each heartbeat target in `targets` the hash of the secret in its check-in URL.
+    /// Sets `secret_hash` on each heartbeat target in `targets` to the hash of the secret in that
+    /// target's check-in URL.
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };

@@ -48,8 +48,8 @@ fn save(path: &Path, key: &Key) -> Result<()> {
 
 /// Creates an invitation for `agent`.
 ///
-/// If the agent has already joined, its key remains valid until the invitation is used. A new agent
-/// gets a random placeholder key that nobody knows.
+/// If the agent has already joined, its current key remains valid until the invitation is used.
+/// Otherwise, its key file is filled with a random placeholder key that nobody knows.
 pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
     let invitation = Key::new(agent.clone(), files::random_secret()?);
     files::ensure_dir(&data.join("keys"))?;

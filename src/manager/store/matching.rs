@@ -1,4 +1,5 @@
-//! Matches the stored records of one history to the targets in the catalogue.
+//! Matches an agent's stored records to the targets in the catalogue (the history of the fleet's
+//! configuration).
 
 use std::collections::HashMap;
 use std::ops::Deref;
@@ -13,9 +14,11 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
-/// A [`Matcher`] for one agent's history. It knows the agent's former names. Matching a result
-/// needs the address from the target's `began` record, so if reading starts after that record, this
-/// type searches backwards for it.
+/// A [`Matcher`] that maps the records in one agent's history to targets, taking the agent's former
+/// names into account.
+///
+/// Matching a result requires the address in the target's `began` record. If reading starts after
+/// that record, this type searches backwards for it.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,
@@ -38,7 +41,7 @@ impl HistoryMatcher {
         HistoryMatcher { matcher, dir: dir.to_path_buf(), earlier: None }
     }
 
-    /// Switches to a new version of the catalogue, or to a new name for the agent.
+    /// Updates the matcher if the catalogue or the agent's name has changed.
     pub fn update(&mut self, agent: &Name, catalogue: &Arc<Catalogue>) {
         if !self.matcher.is_for(agent, catalogue) {
             self.matcher.set_catalogue(catalogue, agent_names(&self.dir, agent, catalogue));
@@ -85,8 +88,9 @@ impl EarlierRecords {
         EarlierRecords { before, offset_ms, unread, found: HashMap::new() }
     }
 
-    /// Returns the latest `began` record, which marks the start of probing, for the target `name`.
-    /// Returns `None` if any later records were lost.
+    /// Searches the earlier records for the latest `began` record (the start of probing) of the
+    /// target `name`, and returns its details. Returns `None` if there is no such record, or if
+    /// records after it were lost.
     fn find(&mut self, dir: &Path, name: &Name, catalogue: &Catalogue) -> Option<Probing> {
         while !self.found.contains_key(name) {
             let segment = self.unread.pop()?;

@@ -1,10 +1,11 @@
-//! Tracks where each of an agent's runs ended, separately from the history, so that lost history
-//! files can be detected.
+//! Records the last sequence number of each run of an agent (from process start to exit). This is
+//! stored separately from the history, so that lost history files can be detected.
 //!
-//! Each history has a run log, `runs/ID.jsonl`, with one line per run. A run's end is logged only
-//! once it is durable in the history, and never moves backwards. When old history expires, the
-//! deletion is logged before it is carried out. A damaged or missing run log is rebuilt from the
-//! history, but earlier losses can then no longer be detected.
+//! Each history has a run log, `runs/ID.jsonl`, with one line per run. A sequence number is logged
+//! only once its record is durable in the history, and the logged number never decreases. When old
+//! history expires, the deletion is logged before it is carried out. A damaged or missing run log
+//! is rebuilt from the history, but files that were lost before the rebuild can no longer be
+//! detected.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -16,8 +17,8 @@ use crate::model::{Epoch, Id};
 use crate::sys::files::{self, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 
-/// Maximum number of agent runs that are remembered after all their records were deleted, so that
-/// those records aren't fetched from the agent again.
+/// Maximum number of agent runs to remember after all their records have been deleted. Remembering
+/// a run prevents its records from being fetched from the agent again.
 const DELETED_MAX: usize = 1000;
 /// Maximum size of the run log, enough for more than 100,000 agent runs.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -66,7 +67,8 @@ pub struct Runs {
     is_dirty: bool,
 }
 
-/// Returns the path of an agent's list of runs.
+/// Returns the path of the file that lists an agent's runs (one for each time the agent was
+/// started).
 pub fn path(data: &Path, id: Id) -> PathBuf {
     data.join("runs").join(format!("{id}.jsonl"))
 }
@@ -102,7 +104,7 @@ impl Runs {
         Ok((runs, is_intact))
     }
 
-    /// Saves the list if it has changed.
+    /// Saves the list of the agent's runs if it has changed.
     pub fn save(&mut self) -> Result<()> {
         if !self.is_dirty {
             return Ok(());
@@ -117,11 +119,11 @@ impl Runs {
         Ok(())
     }
 
-    /// Replaces the file with `text` and a padded trailer. If the disk is full, overwrites the file
-    /// in place instead.
+    /// Replaces the file with `text`, followed by a trailer that includes padding. If the disk is
+    /// full, overwrites the file in place instead.
     ///
-    /// Recording a deletion from the history makes the text longer, and must work even on a full
-    /// disk, where the file cannot grow. The padding reserves space for the extra text.
+    /// The padding lets the text grow without enlarging the file. The text grows whenever it notes
+    /// that records were deleted from the history, and that must work even on a full disk.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
         match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
@@ -135,9 +137,9 @@ impl Runs {
         }
     }
 
-    /// Returns `text` followed by the trailer, a JSON object. The object is padded with spaces
-    /// inside its braces, so that the result is at least `len` bytes long and every line stays
-    /// valid JSON.
+    /// Returns `text` followed by a trailer line, a JSON object that holds the number of runs. The
+    /// trailer is padded with spaces so that the result is at least `len` bytes long. The padding
+    /// goes inside the braces, so every line stays valid JSON.
     fn with_trailer(&self, text: &str, len: usize) -> Vec<u8> {
         let trailer = Trailer { runs: self.runs.len() as u64 };
         let mut line = String::new();
@@ -151,8 +153,8 @@ impl Runs {
         content.into_bytes()
     }
 
-    /// Limits the number of entries for fully deleted runs to [`DELETED_MAX`], by dropping the
-    /// oldest ones.
+    /// Keeps at most [`DELETED_MAX`] entries for agent runs whose records have all been deleted,
+    /// and drops the oldest of any excess.
     fn forget_oldest(&mut self) {
         let mut deleted = self.oldest_first();
         deleted.retain(|run| run.deleted.last >= run.end.last);
@@ -183,7 +185,7 @@ impl Runs {
         self.runs.values().map(|run| run.order + 1).max().unwrap_or(1)
     }
 
-    /// Records that a run's records up to `end` are durably stored in the history.
+    /// Notes that the records of an agent run are durably stored, up to sequence number `end.last`.
     pub fn record_end(&mut self, end: &SegmentHeader) {
         let run = self.runs.entry(end.epoch).or_default();
         run.run = end.epoch;

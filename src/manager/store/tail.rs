@@ -24,7 +24,8 @@ use crate::sys::journal::{Item, Scanner, SegmentName};
 /// Identifies one run of one agent.
 pub type RunId = (Id, Epoch);
 
-/// The last delivered sequence number for each run of each agent.
+/// For each run of each agent, the sequence number of the last record that was passed to the
+/// caller.
 pub type Positions = BTreeMap<RunId, u64>;
 
 /// The part of an export's state file that records the last sequence number exported from each
@@ -78,7 +79,7 @@ pub struct Appended<'a> {
     pub id: Id,
     pub epoch: Epoch,
     pub span: SeqSpan,
-    /// The record's line, or `None` if the records in `span` are gone.
+    /// The serialized record, or `None` if the records in `span` no longer exist.
     pub line: Option<&'a [u8]>,
 }
 
@@ -90,7 +91,8 @@ pub struct Tail {
     pub positions: Positions,
     /// The most recently read segment for each run of each agent.
     open: HashMap<RunId, OpenSegment>,
-    /// The index of the history to read first in the next poll, so that agents take turns.
+    /// The index of the agent history to read first in the next poll. It rotates so that no agent
+    /// is starved.
     turn: usize,
 }
 
@@ -105,7 +107,8 @@ struct OpenSegment {
 }
 
 impl Tail {
-    /// Creates a tail that resumes after the given positions. Runs without a position are read from the start.
+    /// Creates a `Tail` that resumes reading after the positions in `places`. An agent run that has
+    /// no position there is read from its first record.
     pub fn new(data: &Path, places: Positions) -> Tail {
         Tail { data: data.to_path_buf(), positions: places, open: HashMap::new(), turn: 0 }
     }
@@ -150,7 +153,7 @@ impl Tail {
                 }
             }
             for (epoch, span) in self.take_deleted(id, &seen)? {
-                // Ignore the callback's result, which may ask to stop. There are only a few deleted
+                // Ignore any request from the callback to stop. There are only a few deleted
                 // ranges, so report them all.
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
@@ -160,8 +163,9 @@ impl Tail {
         Ok(has_more)
     }
 
-    /// Forgets the read positions of an agent's epochs that no longer exist. Returns the ranges of
-    /// records in those epochs that were deleted before they could be read.
+    /// Removes the read positions of agent `id`'s epochs (runs) that no longer exist, meaning those
+    /// that are not in `seen`. Returns the ranges of records in those epochs that were deleted
+    /// before they could be read.
     fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.positions.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));
@@ -176,9 +180,10 @@ impl Tail {
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
 
-    /// Reads an epoch's records from where the last call left off, passing them to `each`. Returns
-    /// `true` if `each` stopped the read, which it does by returning `false`. After a read error,
-    /// the next call tries again.
+    /// Passes an epoch's records to `each`, continuing from where the last call left off. After a
+    /// read error, the next call tries again.
+    ///
+    /// `each` can return `false` to stop early. Returns `true` if it did so.
     fn read_epoch(
         &mut self,
         key: RunId,

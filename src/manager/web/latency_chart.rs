@@ -40,9 +40,9 @@ struct TimeAxis {
 }
 
 impl TimeAxis {
-    /// Creates an axis that covers the completed time buckets of `range`, omitting those from
-    /// before the history began at `since`. If that leaves none, the axis covers the current
-    /// bucket.
+    /// Creates an axis that covers the completed time buckets of `range`. Buckets before `since`,
+    /// the start of the recorded history, are omitted. If no completed buckets remain, the axis
+    /// covers the current bucket.
     fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
         let (bucket_ms, bucket_count) = range.size();
         let completed = bucket_count as u64 - 1;
@@ -54,7 +54,8 @@ impl TimeAxis {
         TimeAxis { from, until, bucket_ms, width, skipped: skipped as usize }
     }
 
-    /// Returns the x coordinate of a time. The middle of each time bucket falls on a whole number.
+    /// Returns the x coordinate of `at`, measured in time buckets. The middle of the first bucket
+    /// is at 0, the middle of the second at 1, and so on.
     fn x(&self, at: Wall) -> f64 {
         let offset_ms = at.clamp(self.from, self.until).0 - self.from.0;
         offset_ms as f64 / self.bucket_ms as f64 - 0.5
@@ -197,7 +198,8 @@ fn path_data(line: &[u64], gap_max: usize, to_y: impl Fn(u64) -> u64) -> String 
     data
 }
 
-/// The label at the end of a line. Labels sort from top to bottom.
+/// The label at the end of a line in the latency chart. The derived ordering sorts labels from top
+/// to bottom.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct LineLabel {
     y: u64,
@@ -284,8 +286,9 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
         let at = zone.to_utc(Wall(step * step_ms));
         if at < earliest {
-            // The clocks were set back, so this label's local time occurred twice. Skip the label,
-            // because the first occurrence lies in the left margin or before the start of the axis.
+            // Skip a label that would lie in the left margin or before the start of the axis. This
+            // happens when the clocks were set back, so that the label's local time occurred twice
+            // and maps to its first occurrence.
             continue;
         }
         let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;

@@ -44,7 +44,7 @@ use crate::net::http::server::{self, Answer};
 use crate::sys::clock;
 use crate::sys::files::read_token;
 
-/// How long a [`View`] is reused.
+/// How long a cached [`View`] is reused before it is rebuilt.
 const VIEW_LIFETIME: Duration = Duration::from_millis(500);
 /// Maximum number of pages cached per view.
 const PAGES_MAX: usize = 16;
@@ -56,7 +56,8 @@ struct Web {
     access: Arc<Access>,
     started: Wall,
     views: Mutex<Vec<Arc<View>>>,
-    /// Serializes requests that read much of the history.
+    /// Held while a request reads a large part of the history, so that only one such request runs
+    /// at a time.
     reading: Mutex<()>,
     /// Held while a request takes a full snapshot (every agent's state for every target), so that
     /// only one such request runs at a time.
@@ -64,7 +65,7 @@ struct Web {
     names: Mutex<NameCache>,
 }
 
-/// The display names for the most recently seen fleet.
+/// Caches the targets' display names for the most recent version of the fleet.
 #[derive(Default)]
 struct NameCache {
     fleet: Arc<Fleet>,
@@ -72,8 +73,8 @@ struct NameCache {
     by_group: HashMap<Option<Name>, Arc<DisplayNames>>,
 }
 
-/// A snapshot of the data that is visible at one access level. A client with a group's access token
-/// sees the same level of detail as the public, but only that group's targets.
+/// A snapshot of the data that clients with one access level may see. A client with a group's
+/// access token sees only that group's targets, in the same detail as on the public page.
 struct View {
     created: Mono,
     now: Wall,
@@ -173,7 +174,8 @@ impl Web {
         self.access.grant(request)
     }
 
-    /// Returns the view for an access level, reusing a cached one if it is fresh.
+    /// Returns a snapshot of the data that is visible at the access level `grant`. A cached
+    /// snapshot is reused if it is recent enough.
     fn view(&self, grant: &Grant) -> Arc<View> {
         let mut views = self.views.lock().expect("the view cache is not poisoned");
         let now = clock::mono();
@@ -229,7 +231,8 @@ impl Web {
         }
     }
 
-    /// Returns the per-agent statuses of `targets`, using the states and display names of `view`.
+    /// Returns each target's status as seen by each of its agents. The targets' overall states and
+    /// display names are those in `view`.
     fn agent_rows(&self, view: &View, targets: &[&ListedTarget]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
         let mut rows_by_target = Vec::new();

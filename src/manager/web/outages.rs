@@ -1,6 +1,6 @@
-//! Recent outages, for the pages and for the Atom feed (RFC 4287).
+//! Lists recent outages for the web pages and the Atom feed (RFC 4287).
 //!
-//! A feed entry keeps its id as long as the outage's start time doesn't change. Links are relative,
+//! A feed entry keeps its ID as long as the outage's start time doesn't change. Links are relative,
 //! so that they work behind a proxy under any path.
 
 use std::time::Duration;
@@ -127,7 +127,8 @@ fn last_changed(outage: &Outage) -> Wall {
     outage.until.unwrap_or(outage.from)
 }
 
-/// Derives a version 8 UUID from a text (RFC 9562, section 5.8).
+/// Derives a version 8 UUID (RFC 9562, section 5.8) from the hash of `text`, and formats it as a
+/// URN.
 fn uuid_urn(text: &str) -> String {
     let mut bytes = sha256(text.as_bytes());
     bytes[6] = bytes[6] & 0x0f | 0x80;

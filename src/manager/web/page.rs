@@ -24,7 +24,8 @@ use crate::sys::clock;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
-/// Interval between updates. Empty updates are sent too, as a keepalive.
+/// Interval between the live updates sent to the browser. An update is sent even if nothing has
+/// changed, as a keepalive.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The content security policy, which allows only the inline style and script, and requests to the
@@ -51,14 +52,14 @@ pub struct Page {
     cells: Cells,
 }
 
-/// The parts of a page that are updated in place, keyed by element id and index. Index 0 is the
-/// element's class, and index `n` is the content of its `n`th child.
+/// The parts of a page that are updated in place, keyed by `(element ID, index)`. Index 0 holds the
+/// element's `class` attribute, and index `n` holds the content of its `n`th child.
 type Cells = BTreeMap<(String, u64), String>;
 
 impl Page {
-    /// Adds the banner with the overall status. `beside` describes the HTML element next to the
-    /// heading, as a pair of its tag and its content. The heading, without markup, also becomes the
-    /// page title.
+    /// Adds the banner that shows the overall status. `beside` is the tag and content of the HTML
+    /// element to place next to the heading. The heading, without its markup, also becomes the page
+    /// title.
     pub fn add_verdict(
         &mut self,
         class: StateClass,
@@ -197,8 +198,8 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
         loop {
-            // End the stream if the target has been removed. Keeping it open with nothing to write
-            // would leave a client's disconnection undetected.
+            // End the stream if the page's target has been removed. There would be nothing more to
+            // write, and a client's disconnection is only detected by writing.
             let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
             events.send("cells", &changed_cells(&sent.cells, &page.cells).json())?;
             sent = page;
@@ -207,8 +208,8 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     }))
 }
 
-/// Returns the page fragments that differ from `sent`, plus a prompt to reload if fragments were
-/// added or removed.
+/// Returns the page fragments in `cells` that differ from those already `sent` to the browser. If
+/// fragments were added or removed, the result also includes a link that asks the user to reload.
 fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
     let mut changes = Cells::new();
     for (key, content) in cells {

@@ -42,7 +42,8 @@ pub struct DisplayNames {
     pub public_targets: Vec<Position>,
     /// Maps the name of each publicly visible target to its public name.
     pub public_names: HashMap<Name, Name>,
-    /// The inverse of `public_names`, for the names that differ.
+    /// Maps a target's public name to its name in the fleet file. Targets whose two names are the
+    /// same are omitted.
     pub fleet_names: HashMap<Name, Name>,
     /// The combined uptime of all targets.
     pub total_uptime: Mutex<Cached<UptimeSummary>>,
@@ -64,7 +65,8 @@ impl DisplayNames {
         })
     }
 
-    /// Builds the names for a client that may see only `group`. The rest of the fleet is omitted.
+    /// Builds the targets' display names for a client that may see only `group`. The rest of the
+    /// fleet is omitted.
     pub fn for_group(fleet: &Fleet, group: &Name) -> DisplayNames {
         let members = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
         let fleet = Fleet {
@@ -79,8 +81,8 @@ impl DisplayNames {
         DisplayNames { part: Selection::of_group(group), ..names }
     }
 
-    /// Builds the display names. A target is private if the page settings hide it or `public_name`
-    /// returns `None`.
+    /// Builds the names under which targets are displayed. A target is left out of the public view
+    /// if the page settings hide it or `public_name` returns `None` for it.
     fn build(
         fleet: Arc<Fleet>,
         public_name: impl Fn(&FleetTarget) -> Option<Name>,

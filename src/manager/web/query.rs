@@ -39,8 +39,8 @@ impl Query {
         }
     }
 
-    /// Returns a link that keeps the current filters, but has the given `page` number and uptime
-    /// bar period (`by`).
+    /// Returns an HTML link to page number `page` that keeps the current filters. `by` selects the
+    /// period that each uptime bar covers, and `text` is the link text.
     pub fn link(&self, page: usize, by: Series, text: &str) -> String {
         let is_current = page == self.page && by == self.by;
         let current = if is_current { " aria-current=\"true\"" } else { "" };

@@ -1,7 +1,7 @@
 //! Serves `/report`, and the JSON form of the same report for the API.
 //!
-//! A report is never public. A group's token gets that group's report, without the details that the
-//! group's page hides.
+//! Reports are never public. A client with a group's access token gets the report for that group,
+//! without the details that are also hidden on the group's status page.
 
 use std::str::FromStr;
 
@@ -19,9 +19,10 @@ use crate::net::http::request::{Request, percent_encode};
 
 const CSV: &str = "text/csv; charset=utf-8";
 
-/// Handles `/report`. By default, the report covers the previous calendar month. Times are in the
-/// group's time zone if the report covers a single group that has one, and otherwise in the
-/// fleet's.
+/// Handles `/report`. By default, the report covers the previous calendar month.
+///
+/// Times are shown in the fleet's time zone, unless the report covers a single group that has its
+/// own.
 pub fn page(web: &Web, view: &View, request: &Request) -> Result {
     let (patterns, part) = match &view.grant {
         Grant::Public => return access::login(&view.grant),

@@ -18,7 +18,7 @@ use crate::model::maintenance::Span;
 /// Maximum number of site outages on the page.
 const OUTAGES_MAX: usize = 10;
 
-/// Returns the recent availability of the sites that the viewer may see.
+/// Returns the recent availability of each agent's site. The list is empty for public viewers.
 pub fn recent(view: &View) -> Vec<SiteReport> {
     if view.is_public() {
         return Vec::new();
@@ -27,7 +27,7 @@ pub fn recent(view: &View) -> Vec<SiteReport> {
     view.trends.lock_data().past.sites(window, &Selection::default(), view.now)
 }
 
-/// Returns the HTML notes on the availability and the packet loss of an agent's site.
+/// Returns short HTML snippets that state the uptime and the packet loss at the agent's site.
 pub fn statistics(agent: &AgentStatus, sites: &[SiteReport]) -> Vec<String> {
     let mut notes = Vec::new();
     let site = sites.iter().find(|site| site.name == agent.name);
@@ -76,8 +76,8 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
 }
 
-/// Returns whether `change` is an agent's recovery from a problem that `sites` already lists as an
-/// outage.
+/// Given a recovery (`change`), returns whether it is about an agent, and the problem that it ended
+/// overlaps one of that agent's outages in `sites`.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = Span { from: change.was.since, until: change.is.since };

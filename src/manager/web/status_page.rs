@@ -27,14 +27,15 @@ use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
-/// Maximum number of targets per page, unless more than this many need attention.
+/// The normal number of targets per page. Pages are enlarged if more targets than this need
+/// attention.
 const ROWS_MAX: usize = 200;
-/// Maximum number of targets per page when more than `ROWS_MAX` need attention. Pages are then
-/// enlarged, up to this size, so that those targets fit on the first page.
+/// Upper limit on the number of targets per page. If more than `ROWS_MAX` targets need attention,
+/// the page size grows up to this limit so that they fit on the first page.
 const ENLARGED_ROWS_MAX: usize = 1_000;
 /// Groups are never collapsed in a fleet with at most this many targets.
 const EXPANDED_MAX: usize = 12;
-/// Maximum number of targets in the matrix of current problems.
+/// Maximum number of targets in the status page's table of current problems.
 const PROBLEMS_MAX: usize = 8;
 /// Number of rows of the problem table that fit on a phone's screen.
 const PHONE_PROBLEMS_MAX: usize = 4;
@@ -44,12 +45,12 @@ const PROBLEM_NAMES_MAX: usize = 100;
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
-/// Maximum number of targets named in a group's heading, not counting those that are down.
+/// Maximum number of names in a group heading's list of the targets that are not down.
 const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
 pub const HOUR: Duration = Duration::from_secs(3600);
-/// The suggested next step for a fleet without alerts.
+/// A hint on how to set up alerts, shown if the fleet has none.
 const ALERTS_HINT: &str = "<dt>Alerts</dt><dd>\"alerts\" in the fleet file, then <code>tcpmon-manager alert test NAME</code></dd>";
 
 /// A target on the current page.
@@ -130,8 +131,10 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
     targets
 }
 
-/// Returns the label for `class`, given the targets in it. The `Unreachable` class also includes
-/// targets that have no results. If it contains only such targets, it gets a more specific label.
+/// Returns the label to display for `class`, whose members are `targets`.
+///
+/// The `Unreachable` class also covers targets that have no results. If none of `targets` is
+/// actually unreachable, a more specific label is returned, such as "without results".
 fn class_label<'t>(
     class: StateClass,
     targets: impl Iterator<Item = &'t ListedTarget>,
@@ -185,8 +188,8 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     page.add_verdict(colour, &heading, ("nav aria-label=\"Show only\"", links), details);
 }
 
-/// Returns the status banner's colour and heading, given that `count` targets are in the worst
-/// category, `worst`.
+/// Returns the colour and heading of the status banner. `worst` is the most severe state of any
+/// target, and `count` is the number of targets in that state.
 fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, String) {
     let is_partial =
         !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_partly_down);
@@ -253,7 +256,8 @@ fn from_locations(view: &View) -> String {
     }
 }
 
-/// Formats the matrix of current problems, worst and newest first, or a summary if there are none.
+/// Formats the table of targets that currently have problems, worst and newest first. If there are
+/// none, formats a summary instead.
 fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> String {
     let view = table.view;
     let agents = if view.is_public() { &[][..] } else { &view.agents };
@@ -300,9 +304,9 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
 /// Returns a paragraph that names the targets with problems, so that the names are visible without
 /// scrolling.
 ///
-/// The paragraph supplements the table of problems, and is omitted if that table fits on a phone's
-/// screen. If the table is longer but still includes every target with a problem, the paragraph is
-/// shown only on phones.
+/// The paragraph supplements the table of problems. It is omitted if that table fits on a phone's
+/// screen, and is shown on larger screens only if the table omits some of the targets with
+/// problems.
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
     if problems.len() <= PHONE_PROBLEMS_MAX {
         return String::new();
@@ -479,8 +483,8 @@ fn add_table<'r>(
     page.html += "</table>";
 }
 
-/// If a group has several targets and they are all down or all unreachable, returns that state's
-/// category.
+/// Returns the state shared by a group's `members` if they are all down or all unreachable. Returns
+/// `None` otherwise, or if there are fewer than two members.
 fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
     // The targets are sorted by state category, so it is enough to compare the first and the last.
     let [first, .., last] = members else {
@@ -515,7 +519,8 @@ fn open_group(
         names.push(view.display_name(target).as_str());
     }
     let state = if query.has_filter() {
-        // The filter may hide some of the group's targets, so omit the counts.
+        // Omit the group's status summary, because the filter may hide some of its targets and make
+        // the counts misleading.
         "<small></small>".to_string()
     } else if let Some(class) = failure {
         describe_failed_group(view, &members, class)
@@ -582,7 +587,8 @@ fn pagination(query: &Query, page_count: usize) -> String {
     format!("<section class=\"q\"><p>Page {page} of {page_count} {links}</p></section>")
 }
 
-/// Lists the agents with the statistics of their sites, disconnected ones first.
+/// Formats the list of agents, disconnected ones first. Each entry includes the statistics of the
+/// agent's site (its host and network).
 fn agent_list(view: &View, sites: &[SiteReport]) -> String {
     let mut agents: Vec<&AgentStatus> = view.agents.iter().collect();
     agents.sort_by_key(|agent| agent.is_connected());
@@ -627,7 +633,8 @@ pub fn failing_receivers(receivers: &[Receiver]) -> String {
     out
 }
 
-/// One or more recoveries of the same target or agent.
+/// An entry in the status page's list of recent recoveries. Repeated recoveries of the same target
+/// or agent are merged into one entry.
 struct Recovery<'v> {
     subject: &'v Subject,
     /// The time of the latest recovery, which `description` refers to.
@@ -636,7 +643,8 @@ struct Recovery<'v> {
     count: usize,
 }
 
-/// Returns the problems that have ended, newest first. Repeats within an hour are merged.
+/// Returns the recent recoveries, newest first. Recoveries of the same target or agent within an
+/// hour are merged into one entry.
 fn recoveries<'v>(view: &'v View, sites: &[SiteReport]) -> Vec<Recovery<'v>> {
     let mut recoveries: Vec<Recovery<'_>> = Vec::new();
     for event in view.events.iter().rev() {
@@ -666,7 +674,8 @@ fn recent_events(view: &View, sites: &[SiteReport]) -> String {
         .collect()
 }
 
-/// Formats a recovery, or returns `None` if the view doesn't show its subject.
+/// Formats a recovery as a list item. Returns `None` unless it is about a target, or about an agent
+/// and the view is not public.
 fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     let subject = match recovery.subject {
         Subject::Target(target) => target_link(target),
@@ -685,7 +694,7 @@ fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     ))
 }
 
-/// Describes the recovery that a change represents, or returns `None` if it isn't one.
+/// Describes `change` if it is a recovery from a problem. Returns `None` otherwise.
 fn describe_recovery(change: &Change) -> Option<String> {
     if change.is.condition != Condition::Fine {
         return None;

@@ -72,7 +72,8 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
     Ok(page)
 }
 
-/// Returns the target's recent outages, newest first. Empty while the history is being read.
+/// Returns the target's recent outages, newest first. The list is empty until the stored history
+/// has been loaded.
 fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
     let mut outages = outages::recent(view, Some(status.name)).unwrap_or_default();
     if status.state != State::Down {
@@ -114,9 +115,11 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     page.add_verdict(class(status), &heading, ("p", labels.join(" · ")), explanation);
 }
 
-/// Formats the tiles that show the current latency and the uptime over the last day, week and
-/// month. If the history is so short that an uptime tile would cover the same period as the
-/// previous one, that tile is left empty.
+/// Formats five tiles: the uptime over the last day, week and month, and the recent p50 and p95
+/// latencies.
+///
+/// If the history is so short that an uptime tile would cover the same period as the previous one,
+/// that tile is left empty. So are the latency tiles of a heartbeat.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String; 5] {
     let name = view.fleet_name(status.name);
     let mut previous_window = format_window(0, age);

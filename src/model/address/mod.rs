@@ -23,7 +23,7 @@ const DNS_EXPECTED: &str = "expected dns://SERVER/NAME such as \"dns://10.0.0.2/
 const HEARTBEAT_EXPECTED: &str =
     "expected heartbeat:PERIOD with a period from 5s to 366d, such as \"heartbeat:1d\"";
 
-/// An endpoint together with the kind of check that its address selects.
+/// A target's full address: an endpoint (host and port) and the kind of check to run on it.
 ///
 /// Configurations and all user-facing output use this form. Stored records contain only the
 /// endpoint.

@@ -32,7 +32,8 @@ words! {
 }
 
 impl Condition {
-    /// Returns the name shown to users, such as `up` or `connected` instead of `fine`.
+    /// Returns the name of this condition as shown to users. For example, `Fine` is shown as `up`
+    /// for a target and as `connected` for an agent.
     pub fn display_name(self, subject: &Subject) -> &'static str {
         match (self, subject) {
             (Condition::Fine, Subject::Target(_) | Subject::Locations(_)) => "up",
@@ -83,8 +84,8 @@ impl TimedCondition {
         self.condition == Condition::Fine
     }
 
-    /// Returns whether the condition has changed since `was`. A further expiry warning for the same
-    /// certificate counts as a change.
+    /// Returns whether this condition differs from the earlier one, `was`. A newer expiry warning
+    /// for the same certificate counts as different.
     pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

@@ -195,7 +195,8 @@ pub struct AlertRule {
     pub timeout: Duration,
     /// How often to send a reminder while a problem persists.
     pub repeat: Option<Duration>,
-    /// How long to wait after an event, so that further events can share its message.
+    /// How long to delay a notification, so that further events can be included in the same
+    /// message.
     pub group_wait: Duration,
 }
 
@@ -231,10 +232,12 @@ impl AlertRule {
         }
     }
 
-    /// Returns how often an ongoing problem is sent again.
+    /// Returns the interval at which the alert for an ongoing problem is resent, or `None` if it is
+    /// sent only once.
     ///
-    /// Alertmanager keeps alerts only in memory and expects clients to resend them (see its "Alerts
-    /// API" documentation). It deduplicates them, so users see each alert once.
+    /// Alerts to Alertmanager are always resent, because it keeps them only in memory and expects
+    /// clients to repeat them (see its "Alerts API" documentation). It deduplicates them, so users
+    /// see each alert once.
     pub fn reminder(&self) -> Option<Duration> {
         let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { Some(ALERTMANAGER_REPEAT) } else { self.repeat }
@@ -245,9 +248,11 @@ impl AlertRule {
         matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
-    /// Returns how long to keep resending a recovery message. Only Alertmanager needs this: after a
-    /// restart, it forgets its alerts but remembers whom it has notified, so a recovery that is
-    /// sent only once might never reach those recipients.
+    /// Returns how long to keep resending a recovery message.
+    ///
+    /// Only Alertmanager needs this. When it restarts, it forgets its alerts but remembers whom it
+    /// has notified. A recovery that is sent only once might therefore never reach those
+    /// recipients.
     pub fn ends_repeated_for(&self) -> Duration {
         let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
@@ -270,15 +275,17 @@ pub enum Subject {
     Target(Name),
     Certificate(Name),
     Agent(Name),
-    /// A target that is up overall. Its events report whether it can be reached from all locations.
+    /// The reachability of a target from all locations. Its events report partial outages, in which
+    /// the target is up overall but down for some agents.
     Locations(Name),
     Manager(Name),
     /// An alert receiver. Its events report whether it is accepting messages.
     Receiver(Name),
-    /// An export of results. Its events report whether it is disabled because an environment
-    /// variable is missing.
+    /// A configured export of probe results. Events for this subject report whether the export is
+    /// disabled because of a missing environment variable.
     Export(Name),
-    /// Whether this agent can check the targets for which no other agent has results.
+    /// An agent. Events for this subject report whether the agent can check the targets for which
+    /// no other agent has results.
     Coverage(Name),
 }
 
@@ -325,8 +332,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// The number of milliseconds to subtract from the previous condition's duration. This is the
-    /// time that was not measured, or that fell in a maintenance window that reports exclude.
+    /// The number of milliseconds to subtract from the previous condition's duration. It covers
+    /// time without measurements, and time in maintenance windows that are excluded from uptime.
     pub uncounted_ms: u64,
 }
 
@@ -352,9 +359,11 @@ pub struct Notification {
     pub alert: Name,
     pub manager: Name,
     pub test: bool,
-    /// The events, most important first and past outages last. Never empty.
+    /// The events to report, most important first. Outages that have already ended come last. Never
+    /// empty.
     pub events: Vec<AlertEvent>,
-    /// If set, the text and the JSON list only this many events, and count the others.
+    /// If set, the maximum number of events listed in the message's text and JSON. Any further
+    /// events are only counted.
     pub(crate) listed_max: Option<usize>,
 }
 
@@ -395,7 +404,8 @@ impl Change {
         elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))
     }
 
-    /// Returns whether this reports a past outage rather than the current state.
+    /// Returns whether this event reports an outage that is already over, rather than the current
+    /// state.
     pub fn is_past(&self) -> bool {
         self.on == EventKind::Down && self.is_recovery()
     }

@@ -70,7 +70,7 @@ pub const RETRIES_DEFAULT: u32 = 1;
 pub const NAMES_MAX: usize = 16;
 /// Maximum number of target patterns in one list.
 pub const PATTERNS_MAX: usize = 64;
-/// Describes a valid target pattern in error messages.
+/// The description of a valid target pattern, for use in error messages.
 const TARGETS_EXPECTED: &str =
     "a target's name in quotes, a pattern such as \"db*\", or \"group:NAME\"";
 pub const MAINTENANCE_MAX: usize = 1_000;
@@ -85,7 +85,8 @@ const SLOW: RangeInclusive<Duration> = SLOW_MIN..=INTERVAL_MAX;
 const RESULTS: RangeInclusive<u32> = 1..=RESULTS_MAX;
 const CERT_DAYS: RangeInclusive<u32> = 0..=365;
 
-/// Converts `value` to a `T` within `range`. `None` stands for a JSON value that is not an integer.
+/// Converts `value` to a `T`, and fails unless it is within `range`. Also fails if `value` is
+/// `None`, which means that the JSON value was not an integer.
 fn integer_in_range<T: TryFrom<u64> + PartialOrd + Display>(
     value: Option<u64>,
     range: RangeInclusive<T>,

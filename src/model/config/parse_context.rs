@@ -55,8 +55,8 @@ impl Problems {
         }
     }
 
-    /// Adds a problem that was found after parsing and so has no offset. [`locate_problems`] can look
-    /// up its position from `path`.
+    /// Adds a problem that was found after parsing, so its byte offset in the file is unknown.
+    /// [`locate_problems`] can find the position later from `path`.
     pub fn report(&mut self, path: impl fmt::Display, text: impl FnOnce() -> String) {
         self.add(0, path, text);
     }

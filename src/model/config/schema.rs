@@ -88,7 +88,7 @@ pub struct Keys<'s, 'v> {
     members: Vec<json::Member<'v>>,
     /// The keys and values that have been serialized so far.
     written: Vec<WrittenKey>,
-    /// Whether the output is for display rather than for saving.
+    /// Whether to redact secrets, because the output is for display rather than for saving.
     hides_secrets: bool,
 }
 

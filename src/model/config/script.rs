@@ -33,7 +33,8 @@ pub struct Exchange {
     /// The host name for TLS and HTTP, if it differs from the host in the address.
     pub server_name: Option<String>,
     pub cert: CertRule,
-    /// If `None`, the probe only connects and, if configured, performs a TLS handshake.
+    /// The script to run after connecting. If this is `None`, the probe only connects and, if
+    /// configured, performs a TLS handshake.
     pub script: Option<FleetScript>,
 }
 
@@ -42,7 +43,7 @@ pub struct Exchange {
 pub enum TlsMode {
     /// Immediately after connecting (implicit TLS).
     Implicit,
-    /// After negotiating an upgrade in plaintext (STARTTLS).
+    /// The handshake starts after an upgrade has been negotiated in plaintext (STARTTLS).
     StartTls,
 }
 

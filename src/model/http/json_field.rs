@@ -2,7 +2,7 @@
 
 use crate::base::json::{self, Kind, Value, quote};
 
-/// A field that must have a certain value.
+/// A field of a JSON response body, and the value that an HTTP check expects it to have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct JsonField {
     /// Object keys and list indices, separated by dots.

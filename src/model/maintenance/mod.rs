@@ -105,7 +105,7 @@ pub fn any_matches(patterns: &[Pattern], (target, group): TargetAndGroup<'_>) ->
 pub struct Weekly {
     /// A bit mask of the days on which the window starts. Bit 0 is Monday.
     days: u8,
-    /// The start and end times, in minutes since midnight.
+    /// The start time, in minutes since midnight. `to` is the end time, in the same unit.
     from: u16,
     to: u16,
 }
@@ -147,8 +147,8 @@ impl Span {
 }
 
 impl Weekly {
-    /// Returns the first occurrence that ends after `at`. Times are in `zone`, or UTC if it is
-    /// `None`.
+    /// Returns the first occurrence of this maintenance window that ends after `at`. The window's
+    /// times are interpreted in `zone`, or in UTC if it is `None`.
     pub fn next(&self, at: Wall, zone: Option<&Zone>) -> Option<Span> {
         let from_ms = u64::from(self.from) * MINUTE_MS;
         let to_ms = u64::from(self.to) * MINUTE_MS;

@@ -58,8 +58,8 @@ impl Tally {
         self.last_ms = self.last_ms.max(sample.at.0);
     }
 
-    /// Counts the results that a summary record stands for. The record holds only their statistics,
-    /// so approximate results are reconstructed from those, as they are for reports.
+    /// Adds the probes in a summary record to the counters. A summary holds only statistics, so
+    /// approximate individual results are reconstructed from them, in the same way as for reports.
     pub fn add_summary(&mut self, sums: &TargetSummary) {
         sums.results().for_each(|(_, us)| self.add_success(us));
         self.last_ms = self.last_ms.max(sums.to.0);

@@ -40,8 +40,8 @@ fn first_word(text: &[u8]) -> u64 {
 #[inline]
 fn leading_digits(word: u64) -> (u64, usize) {
     let values = word ^ (ONES * u64::from(b'0'));
-    // Adding 118 sets the top bit of each byte that is above 9. A carry can only corrupt the bytes
-    // after such a byte, and those are ignored.
+    // Find the non-digits: adding 118 (127 - 9) sets the top bit of each byte whose value is above
+    // 9. A carry can only corrupt the bytes after the first non-digit, which are ignored.
     let non_digits = (values | values.wrapping_add(ONES * 118)) & (ONES * 0x80);
     let count = non_digits.trailing_zeros() / 8;
 

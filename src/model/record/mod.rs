@@ -97,7 +97,7 @@ words! {
     pub enum SkipReason {
         /// The previous probe was still running.
         Busy = "busy",
-        /// All workers were busy.
+        /// All of the agent's worker threads were busy with other probes.
         Workers = "workers",
         /// The host was suspended or paused.
         Stall = "stall",
@@ -177,7 +177,8 @@ impl Record {
 }
 
 impl Body {
-    /// Returns the first sequence number covered by a gap or summary.
+    /// Returns the first sequence number that a gap or summary record covers, or `None` for any
+    /// other record.
     fn first(&self) -> Option<u64> {
         match self {
             Body::Gap { first, .. } | Body::Summary { first, .. } => Some(*first),

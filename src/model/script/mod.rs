@@ -56,10 +56,10 @@ words! {
     /// How to treat a certificate that is expired, not yet valid, or issued for another name.
     #[derive(Default)]
     pub enum CertRule {
-        /// The target is up, with a warning.
+        /// An invalid certificate produces a warning, but the target still counts as up.
         #[default]
         Warn = "warn",
-        /// The probe fails.
+        /// An invalid certificate fails the probe.
         Required = "required",
         /// Like `Required`, but the certificate must also chain to a CA that the agent's host
         /// trusts.

@@ -100,7 +100,7 @@ impl Preset {
 struct Dialogue {
     /// The steps that read the server's greeting.
     greeting: Vec<Step>,
-    /// Asks the server to start TLS; `None` if the protocol can't.
+    /// The steps that ask the server to start TLS, or `None` if the protocol has no such upgrade.
     upgrade: Option<Vec<Step>>,
     session: Vec<Step>,
 }
@@ -182,9 +182,9 @@ fn redis() -> Dialogue {
     Dialogue { session: vec![send(b"PING\r\n"), starts_with(&replies)], ..Dialogue::default() }
 }
 
-/// Reads the server's greeting (protocol version 10) and logs in. The login is needed because the
-/// server counts connections that end without one, and eventually blocks the client's host
-/// (`max_connect_errors`).
+/// Builds a script that reads the MySQL server's greeting (protocol version 10) and logs in. The
+/// login is needed because the server counts connections that close without logging in, and
+/// eventually blocks the client's host (`max_connect_errors`).
 fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
     let login_number = if is_upgraded { 2 } else { 1 };
     let reply_number = login_number + 1;
@@ -263,8 +263,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
             // Accept a request for SASL (authentication code 10). Match only the code, because the
             // message length that precedes it varies with the mechanisms offered.
             b"\0\0\0\x0a",
-            // Accept errors which show that the server is working: the login was refused, or the
-            // database is missing or inaccessible.
+            // Accept the SQLSTATE codes for a refused login and for a missing or inaccessible
+            // database, because they show that the server is working.
             b"\0C28000\0",
             b"\0C28P01\0",
             b"\0C3D000\0",
@@ -320,8 +320,8 @@ fn contains(texts: &[&str], reject: &[&str]) -> Step {
     Step::Expect(Expect { anywhere: patterns(texts), reject: patterns(reject), start: Vec::new() })
 }
 
-/// Expects a line that starts with one of `texts`, and fails if an earlier line starts with one of
-/// `reject`.
+/// Returns a step that waits for a line starting with one of `texts`. The step fails if it first
+/// receives a line starting with one of `reject`.
 fn line_starts_with(texts: &[impl AsRef<[u8]>], reject: &[&str]) -> Step {
     let start = patterns(texts);
     let anywhere = start.iter().map(|text| [b"\n", &text[..]].concat()).collect();

@@ -30,7 +30,7 @@ impl Series {
     pub const CHARTS: [Series; 4] =
         [Series::LastHour, Series::LastDay, Series::LastWeek, Series::LastMonth];
 
-    /// Returns the duration of a bar in milliseconds and the number of bars.
+    /// Returns the time that one bar of the chart covers, in milliseconds, and the number of bars.
     pub const fn size(self) -> (u64, usize) {
         match self {
             Series::Hours => (3_600_000, 90),
@@ -53,14 +53,14 @@ impl Series {
         (at.0 / self.size().0) as u32
     }
 
-    /// Returns the index of each bar in the series, from the oldest to the one that contains `now`.
-    /// Bars are counted from the Unix epoch.
+    /// Returns the number of each bar in the chart, from the oldest bar to the one that contains
+    /// `now`. Bar 0 starts at the Unix epoch.
     fn numbers(self, now: Wall) -> impl Iterator<Item = u32> {
         let last = self.number(now);
         (0..self.size().1 as u32).rev().map(move |back| last.wrapping_sub(back))
     }
 
-    /// Returns whether `at` is recent enough to appear in the series.
+    /// Returns whether `at` is recent enough to appear in this chart at time `now`.
     fn covers(self, at: Wall, now: Wall) -> bool {
         let (bar_ms, count) = self.size();
         now.0.saturating_sub(at.0) < bar_ms * count as u64
@@ -88,7 +88,7 @@ impl Probes {
 /// All chart series for one agent's probes of one target.
 #[derive(Debug, Clone, Default)]
 pub struct Charts {
-    /// The probe count and the loss count of each hour.
+    /// The total number of probes and the number of failed probes in each hour.
     hours: Bars<2>,
     days: Bars<2>,
     latencies: [Latencies; Series::CHARTS.len()],
@@ -100,8 +100,8 @@ struct Bars<const N: usize> {
     /// The index of the newest bar, where bar 0 starts at the Unix epoch.
     number: u32,
     newest: [u32; N],
-    /// The earlier bars, newest first. Each value is stored as its difference from the same value
-    /// in the following bar, which usually fits in one byte.
+    /// The older bars of the chart, newest first. Each value is stored as its difference from the
+    /// corresponding value in the next newer bar, so that it usually fits in one byte.
     older: Box<[u8]>,
 }
 
@@ -150,7 +150,7 @@ impl<const N: usize> Bars<N> {
         self.older = older.into();
     }
 
-    /// Returns all stored bars, newest first.
+    /// Decodes the values of all stored chart bars, newest first.
     fn decode(&self) -> Vec<[u32; N]> {
         let mut bars = vec![self.newest];
         let mut previous = [0; N];
@@ -162,7 +162,8 @@ impl<const N: usize> Bars<N> {
         bars
     }
 
-    /// Returns the bars of the series that ends at `now`, oldest first. Missing bars are zero.
+    /// Returns the chart's bars for the time range of `series` that ends at `now`, oldest first.
+    /// Bars without data are zero.
     fn until(&self, series: Series, now: Wall) -> impl Iterator<Item = [u32; N]> {
         let bars = self.decode();
         series.numbers(now).map(move |number| match self.number.checked_sub(number) {
@@ -175,7 +176,7 @@ impl<const N: usize> Bars<N> {
 /// Appends the difference between two values as a zigzag-encoded LEB128 varint.
 fn write_delta(out: &mut Vec<u8>, from: u32, to: u32) {
     let delta = to.wrapping_sub(from) as i32;
-    // Zigzag encoding maps small negative numbers to small unsigned ones.
+    // Apply zigzag encoding, so that small negative deltas become small unsigned numbers.
     let mut rest = ((delta << 1) ^ (delta >> 31)) as u32;
     while rest > 127 {
         out.push(rest as u8 | 128);
@@ -184,7 +185,7 @@ fn write_delta(out: &mut Vec<u8>, from: u32, to: u32) {
     out.push(rest as u8);
 }
 
-/// Reads one delta and returns `from` with the delta applied.
+/// Reads a signed difference, encoded as a zigzag varint, and returns the sum of it and `from`.
 fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
     let mut delta = 0;
     let mut bits = 0;
@@ -198,10 +199,12 @@ fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
     from.wrapping_add((delta >> 1) ^ (delta & 1).wrapping_neg())
 }
 
-/// The median latency of each bar as a histogram bucket number, or 0 if no probe succeeded.
+/// The median latency for each bar of a chart. A median is stored as the index of its histogram
+/// bucket, or as 0 if no probe succeeded.
 #[derive(Debug, Clone, Default)]
 struct Latencies {
-    /// The medians of completed bars. The newest bar's median is computed from `sample` on demand.
+    /// The median latency of each completed bar of the chart. The newest bar's median is computed
+    /// from `sample` on demand.
     medians: Bars<1>,
     /// A sample of the newest bar's latencies, taken by keeping one in every `2^halved`. When the
     /// array fills up, every other entry is discarded and `halved` is incremented.
@@ -222,8 +225,8 @@ impl Latencies {
             self.seen = 0;
         }
         self.seen += 1;
-        // Skip a result that arrives after its bar in the chart is complete. Of the others, keep
-        // only one in every `2^halved`.
+        // Skip the result if it belongs to a bar of the chart that is already complete. Otherwise,
+        // sample one in every `2^self.halved` results.
         if number < self.medians.number || self.seen % (1 << self.halved) != 0 {
             return;
         }
@@ -250,7 +253,8 @@ impl ResultAccumulator for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
         let lost = u32::from(answered_us.is_none());
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
-            // Skip results that are too old for this chart, as most results in a long history are.
+            // Skip results that are too old for this chart. In a long history, that is most of
+            // them.
             if series.covers(at, now) {
                 bars.update(series, at, |bar| *bar = [bar[0] + 1, bar[1] + lost]);
             }

@@ -209,7 +209,7 @@ impl Ratio {
     }
 }
 
-/// Formats hundredths of a percent with two decimal places, such as `99.95`.
+/// Formats a value given in hundredths of a percent. For example, 9995 becomes `99.95`.
 pub fn percent(hundredths: u64) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }

@@ -62,7 +62,7 @@ impl Spans {
         Spans(self.iter().flat_map(|span| other.within(span)).collect())
     }
 
-    /// Returns the instants of this set that are not in `other`.
+    /// Returns the parts of this set that are not in `other`.
     pub(crate) fn without(self, other: &Spans) -> Spans {
         if other.is_empty() {
             return self;

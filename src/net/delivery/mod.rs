@@ -65,7 +65,7 @@ pub struct Receipt {
     pub(crate) warning: Option<&'static str>,
 }
 
-/// An e-mail recipient for whom the server did not accept a message.
+/// An e-mail recipient that the mail server rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RefusedRecipient {
     pub(crate) address: String,

@@ -21,8 +21,9 @@ pub(super) fn send_shortened<T>(
     outcome
 }
 
-/// Sends `message`, splitting it in half each time it is rejected as too large. This suits services
-/// that need every event and that ignore duplicates from a retry.
+/// Sends `message`. If it is rejected as too large, splits its events in half and sends each half
+/// recursively. Use this for services that need every event and that ignore duplicates caused by a
+/// retry.
 pub(super) fn send_split(
     message: &Notification,
     send: Sender<'_, ()>,

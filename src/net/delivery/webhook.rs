@@ -20,7 +20,8 @@ pub struct Webhook {
 }
 
 impl Webhook {
-    /// Sends the requests for `message` with `send`, which decides whether they go through a proxy.
+    /// Builds the HTTP requests for `message`, and calls `send` for each one. The callback is
+    /// responsible for using a proxy if necessary.
     pub(crate) fn post(
         &self,
         message: &Notification,
@@ -80,7 +81,7 @@ fn refusals(format: &PayloadFormat) -> PermanentStatuses {
         // Treat these codes as permanent, because Discord restricts clients that repeat invalid
         // requests (see "Rate Limits" in its documentation).
         PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404, 410] },
-        // See the retry rules in PagerDuty's "Events API v2".
+        // These codes follow the retry rules in PagerDuty's "Events API v2" documentation.
         PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[410] },
         _ => PermanentStatuses { content: &[], everything: &[410] },
     }

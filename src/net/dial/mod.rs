@@ -31,7 +31,8 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The result of [`dial`], with its timings.
 #[derive(Debug)]
 pub struct DialResult {
-    /// The connection, which inherits the deadline that was passed to [`dial`].
+    /// The connection, or the reason why connecting failed. The connection inherits the deadline
+    /// that was passed to [`dial`].
     pub outcome: Result<TimedStream, Failure>,
     /// The address whose success or failure is reported, or `None` if no address was tried.
     pub addr: Option<SocketAddr>,
@@ -69,7 +70,7 @@ impl DialResult {
     }
 
     /// Adjusts the outcome for a check that expects the port to be closed, so that an inconclusive
-    /// error can't make it pass.
+    /// error can't make the check pass.
     ///
     /// An error such as `EPERM` normally counts as "unreachable", but the connection attempt may
     /// never have left this host. Such a failure becomes [`FailureKind::Local`], so that the check
@@ -199,8 +200,8 @@ pub fn dial(
     }
 
     if dialled.addr.is_none() {
-        // If name resolution used up the time, report a local failure, because a slow name server
-        // is not the target's fault.
+        // If name resolution left no time to connect, report a failure on the agent's side
+        // (`Local`), because a slow name server is not the target's fault.
         let why = if dialled.dns.is_some() { FailureKind::Local } else { FailureKind::Timeout };
         let text = format!("connect to {address}: no time left after name resolution");
         dialled.outcome = Err(Failure { why, text });
@@ -274,8 +275,9 @@ fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
         io::ErrorKind::AddrNotAvailable if lacks_ipv6_source_address((*addr).into()) => {
             io::Error::other("this host has no IPv6 address to connect from")
         }
-        // For a link-local address, `InvalidInput` means that no interface was specified. For other
-        // addresses it indicates a blackhole route, and is left unchanged.
+        // For a link-local address, `InvalidInput` means that no interface was specified, so say
+        // that instead. For other addresses it indicates a blackhole route, and the error is left
+        // unchanged.
         io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => io::Error::other(
             "a link-local address can't be reached without an interface, as in [fe80::7%eth0]",
         ),

@@ -7,7 +7,8 @@ use crate::model::RecordType;
 
 /// The bits that mark a length byte as the start of a compression pointer.
 const POINTER_MARK: u8 = 0xc0;
-/// The maximum number of pointers in one name, which is the maximum number of its labels.
+/// The maximum number of compression pointers to follow in one name. It equals the maximum number
+/// of labels in a name.
 const POINTERS_MAX: usize = 127;
 /// Maximum length of a chain of aliases (CNAME records) that is followed.
 const ALIASES_MAX: usize = 16;

@@ -118,8 +118,9 @@ impl GracefulClose {
     fn identify(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
         self.protocol = match protocol_of(&self.received) {
-            // If the client has already sent data, the server treats that as the reply to its
-            // greeting, so don't send another reply.
+            // If the client has already sent data, the server will take that data as the reply to
+            // its greeting. So skip the protocol-specific shutdown, which would send a second
+            // reply.
             Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
             Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
             protocol => protocol,
@@ -301,11 +302,11 @@ struct MySql {
     packets_sent: u32,
 }
 
-/// How a client responds to a MySQL server's last packet.
+/// What the client should do in response to the MySQL server's latest packet.
 enum MySqlAnswer {
     /// The server's next packet has not arrived yet.
     Wait,
-    /// Send this packet, and wait for the next.
+    /// Send this packet, and wait for the server's next one.
     Continue(Vec<u8>),
     /// The login succeeded, so send `COM_QUIT` to end the session.
     Quit,
@@ -345,8 +346,8 @@ impl MySql {
         match kind {
             _ if self.packets_sent >= ANSWERS_MAX => MySqlAnswer::Close,
             // Answer the server's greeting (protocol version 10) by logging in with an empty user
-            // name. That avoids a ban, because fail2ban counts a refused login only if it has a
-            // user name.
+            // name. fail2ban ignores failed logins without a user name, so this doesn't get the
+            // agent banned.
             10 => MySqlAnswer::Continue(mysql_packet(number, &mysql_login("", false))),
             // The server asks for another authentication method or for more data. Reply with an
             // empty packet.

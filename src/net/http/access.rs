@@ -65,8 +65,8 @@ impl Access {
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_cross_site_embed() {
-            // Ignore any credentials on a cross-site request. They don't show that the user
-            // intended it, because a browser sends saved credentials automatically.
+            // Ignore credentials if another site embeds this page. Browsers send saved credentials
+            // automatically, so they don't prove that the user intended the request.
             if self.is_public {
                 return Ok(Grant::Public);
             }
@@ -115,7 +115,8 @@ impl Access {
         self.token_file.is_some()
     }
 
-    /// Returns whether the server is public and also has a token that unlocks the full view.
+    /// Returns whether visitors can log in. This is the case if the server offers a public view and
+    /// also has an access token that unlocks the full view.
     pub fn has_login(&self) -> bool {
         self.is_public && self.token_file.is_some()
     }

@@ -44,8 +44,8 @@ impl Reply {
         Reply { cause: Some(cause.to_string()), ..Reply::text(status, text) }
     }
 
-    /// Replaces the body with the cause of the error, if any. Use only for fully authorized
-    /// clients.
+    /// Replaces the body with the error's underlying cause, if there is one. This reveals internal
+    /// details, so use it only for fully authorized clients.
     pub fn with_cause_in_body(mut self) -> Reply {
         if let Some(cause) = &self.cause {
             self.body = format!("{cause}\n").into_bytes();

@@ -32,7 +32,8 @@ static RUNNING: AtomicUsize = AtomicUsize::new(0);
 /// One echo request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EchoRequest {
-    /// The destination, which the caller must have checked against the agent's `--allow`.
+    /// The destination. The caller must already have checked that the agent's `--allow` option
+    /// permits it.
     pub(crate) addr: IpAddr,
     /// How long to wait for a reply. Some implementations of `ping` round it up to whole seconds,
     /// or ignore it.
@@ -87,7 +88,7 @@ pub(crate) struct Ping {
 }
 
 impl Ping {
-    /// Starts the program without waiting for a reply.
+    /// Spawns the `ping` program without waiting for a reply.
     pub(crate) fn start(request: EchoRequest) -> Result<Ping, PingError> {
         Ping::start_on(0, request)
     }

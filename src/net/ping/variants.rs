@@ -16,8 +16,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2000);
 enum WaitOption {
     Seconds(&'static str),
     Millis(&'static str),
-    /// `ping` has no timeout option on some supported releases of this system, so the caller must
-    /// kill the process.
+    /// There is no timeout option that works on every supported release of the operating system, so
+    /// the caller must kill `ping` itself.
     Missing,
 }
 
@@ -35,8 +35,8 @@ pub(super) struct Variant {
     options: &'static [&'static str],
     wait: WaitOption,
     ttl_option: &'static str,
-    /// Whether `ping` prints ICMP errors only with `-v`. Because `-v` also prints errors that are
-    /// meant for other processes, it is passed only for requests that set a TTL.
+    /// Whether `ping` needs `-v` to print ICMP errors. The flag is only passed for requests that
+    /// set a TTL, because it also prints errors that are meant for other processes.
     hides_errors: bool,
     pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
 }
@@ -69,7 +69,8 @@ const VARIANTS: &[Variant] = &[
         ttl_option: "-h",
         ..BSD
     },
-    // This variant covers IPv6 too, which FreeBSD's `ping` has supported since release 13.
+    // On FreeBSD, this variant is also used for IPv6, which its `ping` has supported since release
+    // 13.
     Variant {
         systems: &["macos", "dragonfly", "freebsd"],
         wait: WaitOption::Millis("-W"),

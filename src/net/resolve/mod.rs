@@ -108,9 +108,8 @@ impl Resolver {
         addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
     }
 
-    /// Waits for a fresh DNS lookup to finish, or until the deadline `until`. Then returns whether
-    /// a probe that started at `since` used outdated addresses, as defined by
-    /// [`CachedName::has_moved`].
+    /// Waits until a fresh DNS lookup finishes or the deadline `until` passes. Returns whether a
+    /// probe that started at `since` used outdated addresses (see [`CachedName::has_moved`]).
     pub fn wait_for_address_change(
         &self,
         address: &HostPort,
@@ -154,7 +153,8 @@ impl Resolver {
         }
     }
 
-    /// Completes a lookup of `host` in a test that has no threads. Returns whether one was pending.
+    /// Completes a lookup of `host` with `result`, for tests that run without resolver threads.
+    /// Returns whether a lookup was pending.
     #[cfg(test)]
     pub(crate) fn answer(&self, host: &str, result: io::Result<Vec<IpAddr>>) -> bool {
         let mut state = lock(&self.0.state);
@@ -164,8 +164,8 @@ impl Resolver {
         was_pending
     }
 
-    /// Disregards the failed lookups of `address` so far. Cached addresses become stale when
-    /// lookups keep failing, but only failures from now on count towards that.
+    /// Ignores all earlier lookup failures for `address`, so that only new failures can cause its
+    /// cached IP addresses to be marked stale.
     pub(crate) fn disregard_failures(&self, address: &HostPort) {
         if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).disregard_failures(clock::mono());

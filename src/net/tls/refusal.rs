@@ -64,7 +64,7 @@ impl From<Alert> for io::Error {
     }
 }
 
-/// The payload of the error for a handshake that the server rejected.
+/// The inner error of the `io::Error` that is returned when the server rejects a handshake.
 #[derive(Debug)]
 struct Refusal(String);
 
@@ -122,8 +122,8 @@ impl FailedHandshake {
     }
 }
 
-/// If `error` is a TLS alert, rewrites it to say that the server requested a client certificate and
-/// received none.
+/// If `error` is a TLS alert other than `internal_error`, replaces it with an error saying that the
+/// server wants a client certificate.
 ///
 /// Other errors are returned unchanged, because many servers request a certificate without
 /// requiring it, and may fail for unrelated reasons.

@@ -102,7 +102,8 @@ fn ask_address(
     })
 }
 
-/// Sends up to `rounds` queries, adds them to `sent`, and returns the first reply to any of them.
+/// Sends the query up to `rounds` times, recording each attempt in `sent`. Returns the first reply
+/// to any query in `sent`.
 fn ask_over_udp(
     check: &DnsCheck,
     addr: SocketAddr,

@@ -211,8 +211,8 @@ impl Inbox {
 /// zero.
 pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
     let failure = request.heartbeats.poll(heartbeat);
-    // Report zero attempts for a missed heartbeat. Otherwise it would look like a network timeout,
-    // and suggest that the agent is offline.
+    // Report zero attempts for a missed heartbeat. With a non-zero count, the failure would look
+    // like a network timeout, and count as evidence that the agent is offline.
     let tries = u32::from(failure.is_none());
     Sample { failure, tries, ..start_sample(request.target, request.due) }
 }

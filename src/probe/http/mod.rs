@@ -94,8 +94,8 @@ pub(crate) fn probe_once(
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
     sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
-    // Set the DNS lookup duration to zero, because managers interpret a `Local` failure without
-    // that duration as "no name server responded".
+    // Report a DNS duration of zero rather than `None`. Managers interpret a `Local` failure that
+    // has no DNS duration as "no name server responded".
     sample.phases.dns = Some(0);
     sample
 }
@@ -227,7 +227,8 @@ impl Chain<'_> {
         Ok(Some(verdict))
     }
 
-    /// Returns a target that connects to the current URL's server within `timeout`.
+    /// Returns a copy of the target that connects to the server of the current URL, with the given
+    /// `timeout`.
     fn hop_target(&self, timeout: Duration) -> Target {
         let mut hop = self.request.target.clone();
         hop.address = self.navigation.endpoint();

@@ -6,13 +6,14 @@ use crate::model::PathEvidence;
 /// outage rather than a coincidence.
 pub(super) const WIDESPREAD_MIN: usize = 3;
 
-/// The state of a router (the gateway or the ISP's) that is pinged as a reference point for
-/// locating a fault. Only pings since the start of the probe count.
+/// The state of a router (the default gateway or the ISP's first router) that is pinged to locate a
+/// network fault. Only pings since the start of the unanswered probe are considered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reference {
-    /// The agent has not found this router, and so can't ping it.
+    /// The agent has not discovered this router's address, so it can't ping the router.
     Missing,
-    /// The router has not replied yet, but has missed fewer than three pings.
+    /// A reply may still arrive: the router has not replied yet, but fewer than three pings have
+    /// gone unanswered.
     Awaited,
     Answers,
     /// The router has missed three pings in a row.
@@ -35,7 +36,7 @@ pub(super) struct Tally {
 pub(super) struct Evidence {
     /// Whether the probe was sent to a public IP address.
     pub is_public: bool,
-    /// Whether a public address has responded.
+    /// Whether any public address has responded since the unanswered probe started.
     pub has_public_answer: bool,
     /// Whether any host other than the agent's own has responded, which shows that the LAN works.
     /// The gateway and the ISP's router count too.
@@ -44,9 +45,9 @@ pub(super) struct Evidence {
     /// The state of the ISP's router: the first one beyond the gateway that has a public or
     /// carrier-NAT address.
     pub outer: Reference,
-    /// Counts of the unresponsive addresses, both private and public. `addresses.silent` is zero
-    /// unless a target with a private address is among them, because failures of public addresses
-    /// alone don't show that the LAN is down.
+    /// Counts of the unresponsive addresses, both private and public. `addresses.silent` is forced
+    /// to zero if none of them is private, because failures of public addresses alone don't show
+    /// that the LAN is down.
     pub addresses: Tally,
     pub public_addresses: Tally,
     /// Counts of the unresponsive public networks, where a network is a /16 for IPv4 and a /32 for
@@ -114,8 +115,8 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
             };
         }
         // A reply from the presumed ISP router doesn't prove that the internet connection works,
-        // because that router may be on the customer's premises. Decide by the number of
-        // unresponsive networks instead.
+        // because that router may be on the customer's premises. Instead, base the verdict on how
+        // many public networks have stopped responding.
         Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
         Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
     };

@@ -18,15 +18,17 @@ use crate::model::Mono;
 /// The longest time for which a probe result is held back while its cause is unknown. This is about
 /// twice the time needed to detect an unresponsive router (three missed pings).
 const HOLD_MAX: Duration = Duration::from_secs(60);
-/// Maximum number of held-back probe results. At this limit, the monitor decides their causes
-/// without waiting for more evidence.
+/// Maximum number of probe results that are held back until it is known whether the target or the
+/// agent's network is at fault. At this limit, the decision is made without waiting for more
+/// evidence.
 const HELD_MAX: usize = 4096;
 /// After this many consecutive failures have been blamed on a target, its further failures are
 /// recorded without delay.
 const CONFIRMED_AFTER: u32 = 2;
 
-/// A probe result that is held back, either because its cause is unknown or because an earlier
-/// result of the same target is still held.
+/// A probe result that has not been recorded yet. Either it is a failure whose cause (the target or
+/// the agent's network) is still unknown, or it is queued behind an earlier result of the same
+/// target.
 #[derive(Debug)]
 pub(super) struct Held<T> {
     result: T,
@@ -36,8 +38,9 @@ pub(super) struct Held<T> {
     /// The brief network outage during which the probe started, if any. If there were two, this is
     /// the one that ended last.
     interruption: Option<Interruption>,
-    /// The number of newer results that were queued behind this one when a recheck (an extra probe
-    /// of the target) was last requested. This limits rechecks to one per new result.
+    /// How many newer results were queued behind this one when an extra probe of the target was
+    /// last requested, or `None` if there has been no such request. Used to request at most one
+    /// extra probe per new result.
     rechecked_at: Option<usize>,
 }
 
@@ -62,9 +65,11 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the start time of the oldest held-back probe that started after `after` and got no
-    /// response. Only probes of addresses at least as distant as `scope` are considered. For
-    /// example, `Private` also covers public addresses, but not this host's own.
+    /// Returns the start time of the oldest unanswered probe that is still held back and started
+    /// after `after`.
+    ///
+    /// Only addresses in `scope` or a wider scope are considered. For example, `Private` includes
+    /// private and public addresses, but not this host's own.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -78,8 +83,8 @@ impl<T> PathMonitor<T> {
         failures.map(|held| held.started).min()
     }
 
-    /// Records a new probe result at once if its cause is obvious. Otherwise holds it back until
-    /// the cause is known.
+    /// Records a probe result immediately if it is already clear whether the agent's own network
+    /// affected it. Otherwise, buffers the result until that is known.
     pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>, now: Mono) {
         if !self.held.contains_key(&target) {
             if let Some(is_excused) = self.obvious_verdict(target, &held) {
@@ -97,8 +102,8 @@ impl<T> PathMonitor<T> {
         self.newly_held.push(target);
     }
 
-    /// Returns whether the agent's own network caused a probe to fail, or `None` if more evidence
-    /// is needed.
+    /// Returns `Some(true)` if the agent's own network caused the probe to fail, `Some(false)` if
+    /// it did not, or `None` if more evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.response != Response::Unanswered || held.scope == AddressScope::Own {
             return Some(false);
@@ -123,9 +128,9 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Releases each held probe result for recording, once it is known whether the agent's own
-    /// network caused the failure. For newly held failures, requests probes of other hosts to find
-    /// that out.
+    /// Releases each held-back probe result once it is known whether the agent's own network caused
+    /// the failure. For failures that have only just been held back, requests probes of other hosts
+    /// to test the network.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
@@ -158,8 +163,8 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Returns whether the agent's own network caused a failure, or `None` if that is still
-    /// unknown. `later` contains the target's subsequent results.
+    /// Returns whether the failed probe in `held` was caused by the agent's own network, or `None`
+    /// if that is still unknown. `later` contains the target's subsequent results.
     fn judge(
         &mut self,
         target: usize,
@@ -191,7 +196,7 @@ impl<T> PathMonitor<T> {
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
             None => {
                 // No probe since the network outage has shown whether the target is up, so request
-                // another probe. Don't repeat the request until a new result has arrived.
+                // another one. Make at most one request for each new result.
                 if held.rechecked_at != Some(later.len()) {
                     held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));
@@ -201,13 +206,14 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Returns whether a failure counts against the target, which it does if the evidence shows
-    /// that the target itself caused it.
+    /// Returns whether the evidence shows that the failed probe in `held` was caused by the target
+    /// rather than by the agent's network.
     fn is_counted(&self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
     }
 
-    /// Decides whether the agent's own network caused a failure, without waiting for more evidence.
+    /// Decides the cause of a failed probe without waiting for more evidence. Returns `true` if the
+    /// agent's own network is to blame.
     fn force_verdict(&mut self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         let mut evidence =
             without_awaited_hosts(self.evidence(held.scope, held.started, censuses, now));

@@ -1,11 +1,13 @@
-//! Determines whether unanswered probes are due to their targets, the agent's LAN or its internet
-//! connection (the *line*).
+//! Determines whether unanswered probes are the fault of their targets, the agent's LAN or its
+//! internet connection (called the *line* in the code).
 //!
-//! A failure is *excused*, meaning that it is not attributed to the target, only if there is
-//! evidence about the network path itself. [`PathMonitor`] collects responses from [`peers`] and
-//! from two [`reference`](mod@reference) points, and [`decision::decide`] turns that evidence into a verdict.
-//! [`held`] delays the results of unanswered probes until there is a verdict. The LAN and the line
-//! have separate states, and each recovers only when a host beyond it responds.
+//! A failure is attributed to the agent's network (*excused*) only if there is evidence about the
+//! network path itself. [`PathMonitor`] collects responses from other hosts ([`peers`]) and from
+//! two routers, the gateway and the ISP's first router ([`reference`](mod@reference)).
+//! [`decision::decide`] turns that evidence into a verdict, and [`held`] delays the results of
+//! unanswered probes until there is one. The LAN and the internet connection are tracked
+//! separately. Each is considered to have recovered only when a host that is reached through it
+//! responds.
 //!
 //! This module does no I/O and takes the time as an argument.
 
@@ -27,18 +29,18 @@ pub(crate) use peers::{Contact, Response};
 pub(crate) use reference::{HopPing, HopReply, Route};
 use reference::{Purpose, ReferencePoints};
 
-/// How long to wait for the other hosts that are probed when the network appears to have failed.
-/// After this time, those that have not responded are assumed to be unresponsive.
+/// When the network appears to have failed, other hosts are probed to confirm it. This is how long
+/// to wait for their responses before treating them as unresponsive.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations of the network's state, each of which takes time proportional
 /// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// How often the network's state is evaluated while probe results are held back because the cause
-/// of their failure is unknown. This is also the minimum interval at which the agent tests its
-/// network by contacting its managers.
+/// How often to re-evaluate the agent's network while failed probes are waiting for their cause to
+/// be determined. This is also the minimum interval between the requests that the agent sends to
+/// its managers to test its network.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the agent refrains from inferring an internet outage from unresponsive hosts after a
-/// manager has overruled such a guess. A manager does that when other agents can't reach those
+/// How long the agent stops treating unresponsive hosts as a sign of an internet outage, after a
+/// manager has rejected that diagnosis. A manager rejects it if other agents can't reach those
 /// hosts either.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
@@ -62,8 +64,8 @@ pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub is_guessing: bool,
-    /// Whether the agent is retracting an inferred internet outage, because a manager has evidence
-    /// to the contrary.
+    /// Whether the agent is withdrawing its guess that its internet connection is down, because a
+    /// manager has evidence that the connection works.
     pub is_overruled: bool,
 }
 
@@ -128,7 +130,7 @@ struct Part {
     /// or the internet connection).
     answered: Option<Mono>,
     fault: Option<Fault>,
-    /// A suspected network fault, which will be declared unless a response arrives.
+    /// A suspected network fault. It is treated as confirmed unless a response arrives first.
     suspected: Option<Fault>,
     /// When the latest fault ended.
     recovered: Mono,
@@ -158,12 +160,15 @@ pub(crate) struct PathMonitor<T> {
     references: ReferencePoints,
     lan: Part,
     line: Part,
-    /// The results that have not been recorded yet, by target, oldest first.
+    /// The probe results that are being held back until their cause is known, keyed by target
+    /// index. Each queue is ordered oldest first.
     held: BTreeMap<usize, VecDeque<Held<T>>>,
     held_count: usize,
     /// A counter that is incremented whenever the set of held-back probe results changes.
     pub held_changes: u64,
-    /// The targets for which a probe result has been held back since the last evaluation.
+    /// The indexes of the targets that have had a probe result held back since the network was last
+    /// evaluated. A result is held back until it is known whether the agent's own network caused
+    /// the failure.
     newly_held: Vec<usize>,
     /// The index of the target that most recently failed to answer a probe.
     last_failed: usize,
@@ -232,11 +237,11 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the slot at `index` for a new target. Returns the old target's unanswered probes,
-    /// which were held back until their cause was known.
+    /// Resets the slot at `index` for a new target. Returns any unanswered probes of the previous
+    /// target that were still being held back because their cause was unknown.
     ///
-    /// `is_evidence` says whether probes of the new target can show that the agent's network is up
-    /// or down. It is false for a loopback address, for example.
+    /// `is_evidence` is true if probes of the new target can show whether the agent's network is
+    /// up. It is false for a loopback address, for example.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -251,8 +256,8 @@ impl<T> PathMonitor<T> {
         self.references.set_shortest_interval(interval);
     }
 
-    /// Takes the result of a probe, and hands it back in an [`Action::Record`]. A failure may be
-    /// held back until it is known whether the agent's own network caused it.
+    /// Submits a probe result, which is later returned to the caller in an [`Action::Record`]. A
+    /// failure may be held back until it is known whether the agent's own network caused it.
     pub fn record_result(&mut self, observation: Observation, result: T, now: Mono) {
         let Observation { target, response, started, .. } = observation;
         let address = self.update_peer(observation);
@@ -266,8 +271,8 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Updates a target's state from a probe result. Returns the probed address if the result
-    /// reveals anything about the network.
+    /// Updates a target's state from a probe result. Returns the probed address, or `None` if the
+    /// result can't be used as evidence of whether the agent's network works.
     fn update_peer(&mut self, observation: Observation) -> Option<Address> {
         let Observation { target, ip, response, started } = observation;
         let peer = self.peers.target(target)?;
@@ -384,16 +389,19 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Returns when [`PathMonitor::advance`] or [`PathMonitor::take_pings`] has work to do.
+    /// Returns the next time at which [`PathMonitor::advance`] or [`PathMonitor::take_pings`]
+    /// should be called, or `None` if nothing is scheduled.
     pub fn next_at(&self) -> Option<Mono> {
         let evaluation = self.evaluate_at.map(|at| at.max(self.evaluate_not_before));
         let query = self.wants_query.then_some(self.query_at);
         [evaluation, query, self.repeat_at, self.references.next_at()].into_iter().flatten().min()
     }
 
-    /// Does the work that is due: re-evaluates the LAN and the internet connection, repeats the
-    /// report of an ongoing outage, and asks the sessions to test their connections to managers by
-    /// incrementing `summary.queries`.
+    /// Performs whichever of these tasks are due:
+    ///
+    /// - Re-evaluating the state of the LAN and the internet connection.
+    /// - Repeating the report of an ongoing outage.
+    /// - Incrementing `summary.queries`, which tells the agent to test its connections to managers.
     pub fn advance(&mut self, now: Mono) {
         if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
             self.evaluate(now);
@@ -433,9 +441,9 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Ends the confirmed or suspected fault on the path to `scope`, following a response to a
-    /// request that was sent at `sent`. A fault that began after `sent` is kept, because the
-    /// response doesn't show that it is over.
+    /// Ends any confirmed or suspected network fault that affects addresses in `scope`, because one
+    /// of those addresses has responded. `sent` is when the request was sent. A fault that began
+    /// after `sent` is kept, because the response doesn't show that it is over.
     fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
@@ -452,8 +460,8 @@ impl<T> PathMonitor<T> {
             self.references.outer.count_from(now);
             self.line.suspected = None;
         }
-        // Ask the agent to try its managers again. This cuts short its reconnection backoff, so
-        // that it reconnects promptly now that the network is back.
+        // The network is back, so ask the agent to contact its managers now instead of waiting for
+        // its reconnection backoff to expire.
         self.wants_query = true;
         self.report_findings(self.summary.findings.is_guessing);
     }
@@ -489,9 +497,9 @@ impl<T> PathMonitor<T> {
     fn evaluate(&mut self, now: Mono) {
         self.choose_destination();
         for scope in [AddressScope::Private, AddressScope::Public] {
-            // End the outage if there are no routers to ping and no unresponsive hosts are left.
-            // This happens when all affected targets have been removed, in which case no response
-            // would ever end it.
+            // End the network outage if there are no routers to ping and no unresponsive hosts are
+            // left. This happens when all affected targets have been removed. The outage would
+            // otherwise last forever, because no response could arrive to end it.
             if self.part(scope).fault.is_some()
                 && !self.references.is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
@@ -544,8 +552,9 @@ impl<T> PathMonitor<T> {
         self.peers.census(scope, Period { answered, recovered: self.recovered(scope), now })
     }
 
-    /// Collects the evidence about the network's health since an unanswered request was sent.
-    /// `started` is when it was sent, and `scope` is the scope of its destination address.
+    /// Collects the evidence about the network's health that has arrived since `started`, the time
+    /// at which an unanswered request was sent. `scope` says whether that request's destination is
+    /// on this host, on a private network or on the internet.
     fn evidence(
         &self,
         scope: AddressScope,
@@ -580,8 +589,8 @@ impl<T> PathMonitor<T> {
         if now.since(since) >= PATIENCE { without_awaited_hosts(evidence) } else { evidence }
     }
 
-    /// Decides from the evidence whether the part of the network that leads to `scope` (the LAN or
-    /// the internet connection) has a fault. If none is confirmed, records whether one is
+    /// Checks for a fault in one part of the network: the internet connection if `scope` is public,
+    /// and the LAN otherwise. If the evidence doesn't confirm a fault, records whether one is
     /// suspected.
     fn judge_part(&mut self, scope: AddressScope, censuses: &Censuses, now: Mono) {
         let census = if scope == AddressScope::Public { &censuses.public } else { &censuses.all };
@@ -596,9 +605,8 @@ impl<T> PathMonitor<T> {
         }
 
         let mut worst_case = without_awaited_hosts(evidence);
-        // When testing for an internet outage, assume that the LAN works. Otherwise the test would
-        // stop at a suspected LAN outage, and miss an internet outage that continues after the LAN
-        // recovers.
+        // When checking for an internet outage, assume that the LAN works. Otherwise `decide` would
+        // blame the LAN first, and an internet outage that outlasts the LAN outage would be missed.
         worst_case.has_lan_answer |= scope == AddressScope::Public;
         worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
         worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
@@ -627,8 +635,8 @@ impl<T> PathMonitor<T> {
         Some(Fault { since: since.max(self.recovered(scope)), evidence })
     }
 
-    /// Tests whether this agent can still reach `scope` by requesting probes of a few targets,
-    /// called witnesses. A response from a witness shows that the path works.
+    /// Requests extra probes of a few targets ("witnesses") to test whether this agent can still
+    /// reach addresses in `scope`. A response from any witness shows that it can.
     fn ask_witnesses(&mut self, scope: AddressScope, now: Mono) {
         if !std::mem::take(&mut self.part_mut(scope).wants_witnesses) || self.is_cut_off(scope) {
             return;
@@ -637,9 +645,9 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Ping the routers early only if the one that leads to `scope` has not missed a reply.
-        // Otherwise the extra pings could exceed its rate limit and cause three missed replies,
-        // which would look like an outage.
+        // Ping the routers ahead of schedule only if the router on the way to `scope` has no
+        // unanswered pings. Otherwise, extra pings could exceed its rate limit, and three
+        // unanswered pings in a row would look like an outage.
         let references = &mut self.references;
         let point =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
@@ -676,8 +684,9 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Predicts a router's state without waiting for further pings. Assumes that a router that missed
-/// the latest ping stays silent, and that any other known router answers.
+/// Predicts a router's state without waiting for further pings. The router is assumed to stay
+/// unresponsive if it missed the latest ping, and to respond otherwise. `Missing` (no known router)
+/// is returned unchanged.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {
         Reference::Missing => state,

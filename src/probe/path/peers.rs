@@ -13,14 +13,15 @@ use crate::model::Mono;
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a manager or remote agent is remembered after the last contact with it. A contact's age
-/// is measured as of the latest response from any public address, rather than as of now, so
-/// contacts don't expire during an internet outage.
+/// How long a manager or remote agent is remembered after the last contact with it. The elapsed
+/// time is measured up to the latest response from any public address, not up to the present, so
+/// that contacts don't expire during an internet outage.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
 /// Maximum number of managers and remote agents to track. The limit can be low, because it takes
 /// only a few hosts to distinguish an internet outage from coincidental failures.
 const CONTACTS_MAX: usize = 32;
-/// The number of other targets that are probed early when a target does not respond.
+/// When a target does not respond, up to this many other targets are probed ahead of schedule to
+/// test whether the agent's network works.
 const WITNESSES_MAX: usize = 3;
 
 /// What a probe reveals about the network.
@@ -33,7 +34,8 @@ pub(crate) enum Response {
     Inconclusive,
 }
 
-/// An exchange with a manager or a remote agent.
+/// A message from a manager or a remote agent, or the outcome of an attempt to connect to a
+/// manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Contact {
     ManagerMessage,
@@ -54,8 +56,8 @@ pub(super) struct TargetPeer {
     pub address: Option<Address>,
     /// The outcome of the latest probe, or `None` before the first one.
     pub latest: Option<Response>,
-    /// The start time of the first probe in the current streak of unanswered probes. `failed_at` is
-    /// the start time of the latest one.
+    /// When the first of the current series of consecutive unanswered probes started. `failed_at`
+    /// is when the latest one started.
     pub silent_since: Mono,
     pub failed_at: Mono,
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
@@ -67,8 +69,8 @@ pub(super) struct TargetPeer {
 struct ContactPeer {
     address: Address,
     is_manager: bool,
-    /// When this manager or remote agent starts to count as unresponsive. This may be in the
-    /// future, and each new message postpones it.
+    /// The time from which this manager or remote agent is considered unresponsive. It may be in
+    /// the future, because each message from the peer pushes it back.
     silent_since: Mono,
     active_at: Mono,
 }
@@ -91,8 +93,9 @@ pub(super) struct Period {
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// The start time of the earliest failed probe since the last response from any host. Unlike
-    /// `first_silent`, this includes hosts that were already unresponsive before that response.
+    /// When probes began to fail, looking back only as far as the last response from any host.
+    /// Unlike `first_silent`, this also considers hosts that were already unresponsive before that
+    /// response.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -125,9 +128,9 @@ impl Peers {
         let previous = known.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // Use the longer timeout, because a connection attempt doesn't imply that regular
-            // messages will follow. The agent doesn't have to wait for it to expire: it can test
-            // the manager at any time by connecting again.
+            // Use `CONTACT_LIFETIME` rather than the shorter `CONTACT_TIMEOUT`, because a
+            // connection attempt isn't necessarily followed by regular messages. The agent can
+            // still detect an unresponsive manager sooner, by trying to connect again.
             Contact::ManagerReached => now.after(CONTACT_LIFETIME),
             Contact::ManagerUnanswered => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
@@ -144,8 +147,10 @@ impl Peers {
     }
 
     /// Forgets the managers and remote agents that have been out of contact for at least
-    /// [`CONTACT_LIFETIME`]. That time is measured up to `answered`, when a public address last
-    /// responded, so an ongoing internet outage doesn't count towards it.
+    /// [`CONTACT_LIFETIME`].
+    ///
+    /// `answered` is the time of the last response from any public address. It is used instead of
+    /// the current time, so that contacts don't expire during an internet outage.
     pub fn expire_contacts(&mut self, answered: Mono) {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
@@ -175,9 +180,8 @@ impl Peers {
         private.0.len() >= WIDESPREAD_MIN
     }
 
-    /// Returns whether any host failed to respond when it was last contacted. Only hosts in `scope`
-    /// or a more distant address scope count: for example, the internet is more distant than the
-    /// LAN.
+    /// Returns whether any host in `scope`, or in a more distant scope, failed to respond when it
+    /// was last contacted. For example, the internet is a more distant scope than the LAN.
     pub fn has_unresponsive(&self, scope: AddressScope, now: Mono) -> bool {
         let has_target = self.targets.iter().flatten().any(|target| {
             target.latest != Some(Response::Answered)
@@ -187,8 +191,8 @@ impl Peers {
         has_target || contacts.any(|contact| contact.silent_since <= now)
     }
 
-    /// Counts the responding and unresponsive hosts whose address is in `scope` or farther away.
-    /// From nearest to farthest, the scopes are this host, private addresses and public addresses.
+    /// Counts the responding and unresponsive hosts whose address scope is `scope` or a wider one.
+    /// From narrowest to widest, the scopes are: this host, private addresses, public addresses.
     pub fn census(&self, scope: AddressScope, period: Period) -> Census {
         let mut count = Count::default();
         let mut has_silent_target = false;
@@ -232,11 +236,12 @@ impl Peers {
         census
     }
 
-    /// Chooses witnesses: targets to probe in order to test whether the agent's own network works.
+    /// Chooses *witnesses*, which are targets to probe in order to test whether the agent's own
+    /// network works. Returns their indices.
     ///
     /// A target qualifies if its address scope is `scope` or wider (public is wider than private).
-    /// The search starts at index `start`. It avoids networks in which a target has been
-    /// unresponsive since `recovered`, the end of the last network outage.
+    /// The search starts at index `start`. It avoids networks in which a target has failed to
+    /// respond since `recovered`, the time at which the last network outage ended.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -274,11 +279,11 @@ impl Peers {
     }
 }
 
-/// The running totals that are used while computing a [`Census`] of responding hosts.
+/// The running totals from which a [`Census`] of responding and unresponsive hosts is computed.
 #[derive(Default)]
 struct Count {
-    /// The hosts that have gone silent, each with the time at which it did. A host is listed only
-    /// if no other host has responded since then.
+    /// The hosts that have stopped responding since the last response from any host, each with the
+    /// time at which it stopped.
     silent: Vec<(Mono, IpAddr)>,
     awaited: Vec<IpAddr>,
     /// The number of targets that have not been probed yet, and whose addresses are therefore
@@ -288,8 +293,8 @@ struct Count {
 }
 
 impl Count {
-    /// Adds an unresponsive host. Returns whether the failure is new, meaning that no host has
-    /// responded since this one went silent.
+    /// Adds an unresponsive host. Returns `true` if no other host has responded since this one
+    /// stopped responding.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);

@@ -1,9 +1,10 @@
-//! Finds the two reference points on the route to a public address, and schedules pings to them.
+//! Finds two routers on the route to a public address (the *reference points*), and schedules pings
+//! to them.
 //!
-//! A ping with a small TTL expires at a router, which replies "time exceeded". The *gateway* is at
-//! TTL 1. The *outer* point is at the next TTL at which a router with a public or carrier-NAT
-//! address replies. A reference point is defined by its TTL, so a reply from any router at that
-//! distance is accepted.
+//! A ping with a small TTL expires at a router, which replies "time exceeded". The first reference
+//! point is the *gateway*, at TTL 1. The second, called *outer*, is the next router that replies
+//! from a public or carrier-grade NAT address. Each is identified by its TTL rather than its
+//! address, so a reply from any router at that distance is accepted.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -16,13 +17,13 @@ use crate::model::Mono;
 /// The shortest time between two pings to one router, because routers rate-limit their replies.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(10);
-/// How long to wait for a reply, unless the next ping is due sooner.
+/// Maximum time to wait for a reply to a ping. The wait is shorter if the next ping is due sooner.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
-/// The number of consecutive pings that a router may miss while still forwarding traffic, before it
-/// is no longer used to test the network. If it stayed in use, its silence would cause a target's
-/// next real outage to be blamed on the network.
+/// A router is no longer used to test the network once it has missed this many consecutive pings
+/// while still forwarding traffic. Otherwise, its missed pings would cause a target's next real
+/// outage to be blamed on the network.
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
@@ -83,12 +84,12 @@ pub(super) struct Point {
     router: Option<IpAddr>,
     /// When the latest answered ping was sent.
     pub replied: Option<Mono>,
-    /// The number of consecutive missed pings, and when the first of them was sent.
+    /// The number of consecutive unanswered pings. `first_miss` is when the first of them was sent.
     pub misses: u32,
     pub first_miss: Mono,
     /// Missed pings that were sent before this time are ignored.
     counts_from: Mono,
-    /// The send time of the latest packet that is known to have passed through the router.
+    /// When the most recent packet that is known to have passed through this router was sent.
     passed: Option<Mono>,
     contradictions: u32,
     is_in_flight: bool,
@@ -123,7 +124,7 @@ impl Point {
         }
     }
 
-    /// Stops counting unanswered pings as misses if they were sent before `from`.
+    /// Ignores missed pings that were sent before `from`.
     pub fn count_from(&mut self, from: Mono) {
         self.counts_from = self.counts_from.max(from);
         if self.first_miss < from {
@@ -142,7 +143,7 @@ impl Point {
     }
 }
 
-/// A search for the ISP's first router, which tries each TTL up to twice.
+/// A traceroute-style search for the ISP's first router. Each TTL is tried at most twice.
 #[derive(Debug)]
 struct Search {
     destination: IpAddr,
@@ -158,8 +159,8 @@ struct Search {
 #[derive(Debug)]
 pub(super) struct ReferencePoints {
     pub route: Option<Route>,
-    /// The public address towards which the TTL-limited pings are sent. If `None`, the routers are
-    /// not pinged.
+    /// The public address to ping with a limited TTL, so that routers on the way reply. If `None`,
+    /// no pings are sent.
     pub destination: Option<IpAddr>,
     pub gateway: Point,
     pub outer: Point,
@@ -173,8 +174,7 @@ pub(super) struct ReferencePoints {
     /// needed. Once this time has passed, a response from a public address triggers the search.
     search_at: Option<Mono>,
     search_delay: Duration,
-    /// The ping destination that was used in the last search for the ISP's router, if that search
-    /// failed.
+    /// If the last search for the ISP's router failed, the address that was pinged in that search.
     failed_destination: Option<IpAddr>,
 }
 
@@ -196,7 +196,8 @@ impl ReferencePoints {
         }
     }
 
-    /// Adapts the time between pings to the shortest interval of any target.
+    /// Sets the time between router pings to `interval`, the shortest probe interval of any target,
+    /// clamped to the allowed range.
     pub fn set_shortest_interval(&mut self, interval: Duration) {
         self.period = interval.clamp(PERIOD_MIN, PERIOD_MAX);
         self.next_round = self.next_round.min(self.last_round.after(self.period));
@@ -230,9 +231,9 @@ impl ReferencePoints {
     /// Records a response from a public address to a request that was sent at `sent`.
     pub fn record_public_answer(&mut self, sent: Mono, now: Mono) {
         if self.outer.misses > 0 {
-            // The internet connection works again, so ping the ISP's router now. If we waited and
-            // the connection were flapping, every ping could be sent during an outage, and the
-            // router would seem to ignore pings.
+            // The internet connection works again, so ping the ISP's router right away. On a
+            // flapping connection, the scheduled pings could all fall within outages, and the
+            // router would appear never to answer pings.
             self.bring_forward(now);
         }
         self.gateway.record_passage(sent);
@@ -246,9 +247,9 @@ impl ReferencePoints {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // The last search for the ISP's router sent its pings to this address and failed,
-            // perhaps because the address is on the local network. Wait longer, so that other
-            // addresses are tried first.
+            // The last search for the ISP's router used this address as its ping destination and
+            // failed, perhaps because the address is on the local network. Delay the next search
+            // with this address, so that other addresses are tried first.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due
@@ -260,8 +261,8 @@ impl ReferencePoints {
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Abandons the search for the ISP's first router if the address being traced no longer belongs
-    /// to a target or manager, as determined by `is_peer`.
+    /// Cancels the search for the ISP's first router if `is_peer` returns `false` for the address
+    /// being traced, meaning that no target or manager has that address any more.
     pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
         self.search.take_if(|search| !is_peer(search.destination));
     }
@@ -291,7 +292,8 @@ impl ReferencePoints {
         (self.is_in_use() && !is_busy).then_some(self.next_round)
     }
 
-    /// Takes the pings that are due. The caller must report the outcome of each.
+    /// Returns the router pings that are due to be sent. The caller must send each one and report
+    /// its outcome.
     pub fn take_due(&mut self, now: Mono) -> Vec<HopPing> {
         let mut pings = Vec::new();
         if let Some(search) = &mut self.search {
@@ -383,8 +385,8 @@ impl ReferencePoints {
         self.outer.record_reply(router, ping.sent);
         self.gateway.record_passage(ping.sent);
         if !is_provider_address(router) {
-            // A private router now replies at this hop count, so the ISP's first router must be
-            // farther away. Search for it again.
+            // The router at this hop count now has a private address, so the ISP's first router
+            // must be farther away. Schedule a new search for the ISP's router.
             self.search_at.get_or_insert(Mono(0));
         }
         true

@@ -31,8 +31,8 @@ use rate_limit::{PortLoad, Ports};
 
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
-/// The minimum period over which the first probes of new targets are spread. The period is
-/// [`FIRST_APART`] per new target, but no shorter than this.
+/// The minimum period over which the first probes of new targets are spread. The period is normally
+/// [`FIRST_APART`] times the number of new targets.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
 /// How late a scheduled probe may start. A probe is skipped if it is late by more than this, or by
@@ -85,9 +85,10 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether this target has reserved a turn to connect, at the time in `due`. While backing off
-    /// from a port that refuses connections, the targets that share it take turns. This lowers the
-    /// connection rate, so that a possible firewall ban can expire.
+    /// Whether this target has reserved the time in `due` for its next connection.
+    ///
+    /// If a port keeps refusing connections, the targets that share it take turns to connect. This
+    /// lowers the connection rate, so that a possible firewall ban can expire.
     has_turn: bool,
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
@@ -103,8 +104,8 @@ pub struct Schedule {
     /// The due times of probes, each with the index of its target's slot. An entry is obsolete if
     /// its time no longer matches the slot's `due`.
     due: BinaryHeap<Reverse<(Mono, usize)>>,
-    /// The earliest time for the next extra probe that tests the agent's network. When a target
-    /// stops responding, other targets are probed early, and this spaces those probes out.
+    /// When a target stops responding, other targets are probed early to test the agent's network.
+    /// This is the earliest time at which the next such probe may start.
     others_at: Mono,
 
     ports: Ports,
@@ -156,7 +157,8 @@ impl Schedule {
         self.rebuild_indices();
     }
 
-    /// Recomputes everything that is derived from the slots.
+    /// Rebuilds the data that is derived from `slots`, such as the queue of due probes and the load
+    /// on each port.
     fn rebuild_indices(&mut self) {
         let mut due = Vec::with_capacity(self.slots.len());
         let mut loads: HashMap<u64, PortLoad> = HashMap::new();
@@ -200,12 +202,13 @@ impl Schedule {
         self.slots[index].as_ref().is_none_or(|slot| slot.is_first)
     }
 
-    /// Returns the earliest due time.
+    /// Returns when the next probe is due, or `None` if none is scheduled.
     pub fn next_at(&self) -> Option<Mono> {
         self.due.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Returns the earliest due time if it is so close to `now` that its probe may already start.
+    /// Returns the time at which the next probe is due, if that is close enough to `now` for the
+    /// probe to start early.
     ///
     /// Heartbeats never start early, because their probes test whether a deadline has passed.
     pub(crate) fn imminent_at(&self, now: Mono) -> Option<Mono> {
@@ -231,8 +234,8 @@ impl Schedule {
         std::mem::take(&mut self.events)
     }
 
-    /// Takes the next probe, if one is due. Probes that are too late to start are skipped, and
-    /// recorded with `reason`.
+    /// Removes and returns the next probe, if one is due. Probes that are too far overdue to start
+    /// are recorded as skipped, with `reason` as the cause.
     pub fn take_due(&mut self, now: Mono, reason: SkipReason) -> Option<Job> {
         while self.next_at().is_some_and(|due| due <= now) {
             let Reverse((due, index)) = self.due.pop()?;
@@ -437,8 +440,9 @@ impl Slot {
         if self.is_backing_off {
             return 0;
         }
-        // Reserve connections for rechecks (extra probes that confirm a state change) first,
-        // because they are more informative than retries.
+        // Subtract the connections needed for rechecks (extra probes that confirm a state change)
+        // from the port's budget. Rechecks take priority because they are more informative than
+        // retries.
         let budget = ports.budget(port, now).saturating_sub(self.target.recheck.times as usize);
         budget.min(self.target.retries as usize) as u32
     }
@@ -452,10 +456,11 @@ impl Slot {
     }
 
     /// Returns the time until which a due probe must wait to avoid a rate limit on its port, or
-    /// `None` if it may start.
+    /// `None` if it may start now.
     ///
-    /// While the port is in backoff because it keeps refusing connections, its targets take turns
-    /// to connect. This then reserves the next free turn, unless the target already has one.
+    /// While a port is in backoff because it keeps refusing connections, its targets take turns to
+    /// connect. In that case, this method reserves the next free turn for the target, unless it
+    /// already has one.
     fn wait_for_port(&mut self, ports: &mut Ports, now: Mono) -> Option<Mono> {
         let port = self.port?;
         if !self.is_backing_off {
@@ -469,8 +474,8 @@ impl Slot {
         self.has_turn.then_some(turn)
     }
 
-    /// Returns the actual interval between probes, which is longer while they are slowed down to
-    /// avoid a rate limit.
+    /// Returns the actual interval between probes. It can exceed the configured interval while
+    /// probing is slowed down to avoid a rate limit.
     fn effective_interval(&self, ports: &Ports, now: Mono) -> Duration {
         let mut interval = self.target.interval;
         let Some(port) = self.port else {
@@ -501,7 +506,8 @@ fn began_event(target: &Target, interval: Duration, resumed: bool) -> Body {
     Body::Began { target: target.name.clone(), address: target.address.clone(), interval, resumed }
 }
 
-/// Returns whether two targets have the same settings, ignoring those for rechecks.
+/// Returns whether two targets are equal apart from their `recheck` settings, which control the
+/// extra probes that confirm a state change.
 fn has_same_probe(a: &Arc<Target>, b: &Arc<Target>) -> bool {
     if a == b {
         return true;

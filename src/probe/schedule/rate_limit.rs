@@ -32,9 +32,9 @@ pub(super) const BACKOFF: Duration = Duration::from_secs(16);
 /// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
 /// at full speed.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a port must keep failing before its probes slow down. This applies only to a port that
-/// is probed faster than a firewall's rate limit would allow. Such a short interval is meant to
-/// measure short outages precisely, so the probes must not slow down too soon.
+/// How long a port must keep failing before probing backs off, if the port is probed more often
+/// than a firewall's rate limit would allow. Users choose such a short interval to measure brief
+/// outages precisely, so backing off too soon would defeat its purpose.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
 /// How long a port is probed at a reduced rate after its rate limit is first detected. This period
 /// doubles each time the limit is detected again.
@@ -73,8 +73,9 @@ impl PortLoad {
         self.probes as usize > CONNECTIONS_MAX
     }
 
-    /// Returns whether the regular probes alone could prolong a firewall ban. During a ban, every
-    /// connection is rejected, and the firewall counts each rejected connection twice.
+    /// Returns whether the scheduled probes alone are frequent enough to prolong a firewall ban.
+    /// During a ban, every connection is rejected, and the firewall counts each rejected connection
+    /// twice.
     fn can_renew_ban(self) -> bool {
         2 * self.probes as usize > CONNECTIONS_MAX
     }
@@ -110,14 +111,15 @@ impl RecentConnections {
 
 #[derive(Debug, Default)]
 struct Port {
-    /// The recent connections that were made for retries and rechecks.
+    /// The recent connections beyond the regular probes: retries, and extra probes that confirm a
+    /// change of state.
     extra: RecentConnections,
     /// The recent probes as a firewall would count them. Each failed probe counts twice, because
     /// `ufw limit` counts a rejected connection twice.
     counted: RecentConnections,
     last_probe: Mono,
     last_failure: Mono,
-    /// The number of consecutive failures, and the time of the first.
+    /// The number of consecutive failures since `failing_since`.
     failures: u32,
     failing_since: Mono,
     /// Whether the current failures began just as the number of connections reached the firewall's
@@ -128,8 +130,8 @@ struct Port {
     is_unlimited: bool,
     paced_for: Duration,
     paced_until: Mono,
-    /// While the port is in backoff, its targets take turns to connect. This is the time of the
-    /// next turn that has not been reserved.
+    /// The earliest connection time that no target has reserved yet. While probes to this port are
+    /// backing off, the targets that share the port take turns to connect.
     next_turn: Mono,
 }
 
@@ -182,8 +184,8 @@ impl Ports {
         (now < port.paced_until && now < until).then_some(until)
     }
 
-    /// Returns whether probes to this port should back off because its connections keep failing,
-    /// which may be caused by a rate limit.
+    /// Returns whether to probe this port less often because connections to it keep failing,
+    /// possibly due to a firewall's rate limit.
     pub fn needs_backoff(&self, load: PortLoad, now: Mono) -> bool {
         let Some(port) = self.0.get(&load.id) else {
             return false;
@@ -259,10 +261,10 @@ impl Ports {
         true
     }
 
-    /// Records a connection attempt that was not refused, on a port whose regular probes are too
-    /// infrequent to trigger a firewall's rate limit.
+    /// Records a connection attempt that was not refused. This is for ports whose regular probes
+    /// are too infrequent to trigger a firewall's rate limit.
     ///
-    /// Such a port only needs tracking while a recent refusal, retry or recheck still counts
+    /// Such a port is tracked only while a recent refusal, retry or extra probe still counts
     /// towards that limit. Otherwise, its entry is removed.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {

@@ -1,5 +1,5 @@
-//! A connection for a program that runs its own exchange and then exits, such as
-//! `tcpmon-agent check`. It is closed gracefully, like a probe's connection.
+//! A connection for one-off commands such as `tcpmon-agent check`, which send and receive data
+//! themselves and then exit. It is closed gracefully, like a probe's connection.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};

@@ -12,7 +12,7 @@ use crate::model::{Name, Target};
 use crate::net::tls::Offer;
 use crate::sys::threads::lock;
 
-/// Maximum number of remembered targets. Beyond it, the oldest entry is dropped.
+/// Maximum number of entries in `TARGETS`. When the list is full, the oldest entry is dropped.
 const TARGETS_MAX: usize = 1_000;
 
 static TARGETS: Mutex<Vec<(Name, HostPort)>> = Mutex::new(Vec::new());
@@ -35,8 +35,8 @@ pub(crate) fn remember(target: &Target) {
     targets.push((target.name.clone(), target.address.clone()));
 }
 
-/// Makes later probes of `target` go back to offering only the supported cipher suites in their
-/// first TLS handshake.
+/// Forgets that `target` needs the full list of cipher suites. Its later probes offer only the
+/// supported suites in their first TLS handshake.
 pub(crate) fn forget(target: &Target) {
     lock(&TARGETS).retain(|entry| !is_for(entry, target));
 }

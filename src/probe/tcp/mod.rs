@@ -27,9 +27,8 @@ use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
-/// The connect timeout for a target that runs a script and uses the default `SCRIPT_TIMEOUT`.
-/// Allowing all of that longer timeout for connecting would delay the detection of an unreachable
-/// host.
+/// The connect timeout for a target that runs a script and uses the default `SCRIPT_TIMEOUT`. It is
+/// shorter than `SCRIPT_TIMEOUT`, so that an unreachable host is detected sooner.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A callback that probes the target's current addresses. Its argument is the time at which the
@@ -59,16 +58,17 @@ pub(super) fn finish(
     sample
 }
 
-/// Probes a TCP target, with up to `retries` extra attempts, if `reach` allows its address.
+/// Probes a TCP target, with up to `retries` extra attempts. Only addresses that the filter `reach`
+/// allows are contacted.
 ///
-/// `due` is the scheduled start, from which lateness is measured. If the host name has meanwhile
-/// resolved to a different address, the result is discarded and the new address is probed instead.
-/// The caller must close the returned connection gracefully.
+/// `due` is the scheduled start, from which lateness is measured. If the host name resolves to a
+/// different address by the end of the probe, the result is discarded and the new address is probed
+/// instead. The caller must close the returned connection gracefully.
 ///
 /// # Errors
 ///
-/// Fails only if this host is out of file descriptors or memory. A target that is down is a
-/// successful probe with a failed [`Sample`].
+/// Fails only if this host is out of file descriptors or memory. If the target is down, this
+/// returns `Ok` with a failed [`Sample`].
 pub fn probe_tcp(
     resolver: &Resolver,
     reach: &AddressFilter,
@@ -94,8 +94,8 @@ pub(super) fn repeat_if_moved(
         return Ok((sample, open));
     }
 
-    // If the probe failed, the host may have changed its address, so wait for a fresh DNS lookup.
-    // After a success, don't wait.
+    // Wait for a fresh DNS lookup only if the probe failed, because the failure may mean that the
+    // host's address has changed.
     let has_failed = !sample.ok() || sample.phases.connect.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
@@ -132,8 +132,8 @@ pub fn probe_once(
         return Ok((sample, open));
     }
 
-    // Retry with all ciphers only if the server rejected those that were offered. In that case it
-    // has already ended the connection, so no graceful close is needed.
+    // Retry with the full list of cipher suites only if the server rejected the first list. In that
+    // case the server has already ended the connection, so drop it without a graceful close.
     if open.take_if(|open| open.connection.is_offer_refused).is_none() {
         return Ok((sample, open));
     }
@@ -297,8 +297,8 @@ fn run_script(
                 sample.tls = details.map(Box::new);
 
                 runner.step_done(established);
-                // Check whether the handshake is the probe's last step. For an HTTP check it never
-                // is, even if the script has ended, because the request still has to be sent.
+                // Check whether the TLS handshake is the probe's last step. That is never the case
+                // for an HTTP check, which still has to send its request after the script ends.
                 let is_last = target.kind == CheckKind::Tcp
                     && runner.next(established) == Ok(RunnerStep::Done);
                 evaluate_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
@@ -353,7 +353,8 @@ fn send(
     }
 }
 
-/// Reads once and passes the outcome to the runner. Returns whether any data arrived.
+/// Performs one read, and passes any data or the end of the stream to `runner`. Returns whether any
+/// data arrived.
 fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result<bool, Failure> {
     match connection.receive() {
         Ok(bytes) if bytes.is_empty() => {
@@ -364,13 +365,13 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
             runner.record_received(&bytes);
             Ok(true)
         }
-        // Let the script runner report timeouts, because its message includes the expected
-        // response.
+        // Don't report a timeout here. The script runner reports it instead, with a message that
+        // says which response was expected.
         Err(error) if failure_kind_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
             runner.record_closed();
-            // Prefer reporting an unexpected reply, because it is more informative than the error
-            // that ended the connection.
+            // If the server sent an unexpected reply before the connection failed, report that
+            // reply. It is more informative than the I/O error.
             match runner.next(clock::mono()) {
                 Err(failure) if failure.why == FailureKind::Mismatch => Err(failure),
                 _ => Err(io_failure("read", &error)),

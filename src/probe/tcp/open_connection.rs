@@ -16,14 +16,14 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::threads::{self, lock};
 
-/// How long a probe's own thread waits for the connection to close. The wait is also limited to a
-/// quarter of the probe interval.
+/// How long a probe waits for its connection to close before leaving it to a background thread. The
+/// wait is also limited to a quarter of the probe interval.
 pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing a connection. It is long because closing may wait for the server's
 /// greeting, which some servers send only after a reverse DNS lookup of the client.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum number of connections that may be closing in the background, in total and per server.
-/// Any further connections are dropped after [`CLOSE_WAIT`].
+/// Maximum number of connections that may be closing in the background. The next constant is the
+/// limit per server. Connections beyond either limit are dropped after [`CLOSE_WAIT`].
 const BACKGROUND_MAX: usize = 256;
 const BACKGROUND_PER_SERVER_MAX: usize = 32;
 /// How long to wait for a greeting from a server that is not known to send one. Twice the connect
@@ -127,8 +127,8 @@ impl OpenConnection {
 
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
-        // Connections that still have to send a quit command may use all of the background threads.
-        // Other connections are limited to half, so that they can't crowd those out.
+        // Reserve half of the background threads for connections that still have to send a quit
+        // command, so that other connections can't use up all of the threads.
         let may_send =
             self.stage == CloseStage::Goodbye && self.connection.graceful_close.may_send();
         let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };

@@ -185,8 +185,8 @@ pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<
     compare_and_replace(path, before, after, FileMode::Preserve)
 }
 
-/// Like [`replace_if_unchanged`], but for content that includes a secret. Other users lose access
-/// to the file.
+/// Like [`replace_if_unchanged`], but for content that includes a secret. On Unix, this also clears
+/// the file's permission bits for "others".
 pub(crate) fn replace_secret_if_unchanged(
     path: &Path,
     before: &[u8],

@@ -110,7 +110,8 @@ fn restart(dir: &Path) -> Error {
     Error::new(format!("restart this program: {cause}"))
 }
 
-/// Returns an error: without `exec`, restarting is left to the service manager.
+/// Returns an error that asks for a restart. This platform has no `exec`, so the service manager
+/// must restart the program.
 #[cfg(not(unix))]
 fn restart(_: &Path) -> Error {
     Error::new("this program must be restarted")

@@ -12,8 +12,9 @@ use super::{
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 
-/// The fixed part of a spare file's size. The spare is preallocated with this many bytes plus twice
-/// the length of the serialized value, so that the value can still be saved when the disk is full.
+/// The base size of a spare file, which is preallocated so that a value can still be saved when the
+/// disk is full. The file's full size is this many bytes plus twice the length of the serialized
+/// value.
 const SPARE_BYTES_MIN: usize = 16 * 1024;
 
 /// Saves a value as JSON, falling back to a preallocated spare file if the disk is full. Returns

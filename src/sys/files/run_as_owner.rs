@@ -27,8 +27,8 @@ pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// A hidden first argument that tells a child process to exit when its parent does. Root passes it
-/// when it re-runs a command as the owner of the files.
+/// A hidden first argument that tells a child process to exit when its parent does. A process
+/// running as root passes it when it re-runs a command as the user who owns the files.
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;
@@ -106,7 +106,7 @@ pub struct Owner {
     pub uid: u32,
     #[cfg(unix)]
     gid: u32,
-    /// The directory that this user controls, which is a prefix of the path.
+    /// The leading part of the path, up to and including the directory that this user controls.
     dir: PathBuf,
     /// The remainder of the path, relative to `dir`.
     pub rest: PathBuf,
@@ -194,11 +194,11 @@ fn quote_if_needed(word: OsString) -> String {
     }
 }
 
-/// Handles the hidden arguments with which a process that runs as root re-executes itself as a
-/// file's owner. Every program calls this first.
+/// Handles the hidden arguments that a root process passes when it re-executes itself as a file's
+/// owner. Every program calls this first.
 ///
-/// If `args` names one of `operations`, this runs it and exits. Otherwise it returns, leaving only
-/// the ordinary arguments in `args`.
+/// If `args` names one of `operations`, this function runs that operation and exits. Otherwise, it
+/// removes any hidden argument from `args` and returns.
 pub fn handle_delegation(args: &mut Vec<OsString>, operations: &[FileOperation]) {
     if args.first().is_some_and(|word| word == CHILD_MARKER) {
         args.remove(0);

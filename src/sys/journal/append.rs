@@ -94,9 +94,11 @@ pub struct Appender {
     dir: PathBuf,
     /// The size at which a new segment is started.
     pub segment_bytes_max: u64,
-    /// The sequence number and record counts as of the last durable record.
+    /// The sequence number of the last record that was synced to disk, and the record counts up to
+    /// that point.
     pub durable: SegmentHeader,
-    /// The sequence number and record counts as of the last written record.
+    /// The sequence number of the last record that was written, and the record counts up to that
+    /// point.
     written: SegmentHeader,
     /// The sequence number and record counts as of the last buffered record.
     pub taken: SegmentHeader,
@@ -190,9 +192,10 @@ impl Appender {
         Some(Arc::clone(self.syncing.insert(Arc::new(job))))
     }
 
-    /// Waits for the fsync `job` and marks its records as durable. Returns `false` if the job is
-    /// stale, because it has already been handled or its segment files were abandoned after an
-    /// error.
+    /// Waits for the fsync `job` to finish, and marks its records as durable.
+    ///
+    /// Returns `false` and does nothing if the job has already been handled, or if its segment
+    /// files were abandoned after an error.
     pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<bool> {
         if !self.syncing.as_ref().is_some_and(|current| Arc::ptr_eq(current, job)) {
             return Ok(false);

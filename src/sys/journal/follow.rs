@@ -69,8 +69,8 @@ impl Follower {
                         // the index.
                         lock.shorten(path, self.next - 1);
                     }
-                    // Stop unless the index lists more records, either in another segment file or
-                    // in a longer file that has replaced this one.
+                    // Reopen if the index lists more records, either in another segment file or in
+                    // a longer file that has replaced this one. Otherwise, stop reading.
                     let newer = lock.locate(self.epoch, self.next);
                     if newer.is_none_or(|s| s.path == *path && s.last < self.next) {
                         return Ok(());

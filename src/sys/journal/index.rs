@@ -46,8 +46,8 @@ impl Segment {
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // This segment has been compacted, which may have created gap and summary
-                    // records whose checksums no peer knows. `checksum_of` returns `None` for such
+                    // Compaction may have added gap and summary records to this segment, and no
+                    // peer knows their checksums. Use `checksum_of`, which returns `None` for those
                     // records.
                     return Ok(record::checksum_of(line, seq));
                 }
@@ -274,8 +274,8 @@ impl Index {
         self.epochs.retain(|e| !e.segments.is_empty());
     }
 
-    /// Returns the newest segment of `epoch` that contains sequence number `seq`. Falls back to the
-    /// first segment after `seq`, and then to the newest segment.
+    /// Returns the newest segment of `epoch` that contains sequence number `seq`. If no segment
+    /// contains it, returns the first segment after `seq` or, failing that, the newest segment.
     pub fn locate(&self, epoch: Epoch, seq: u64) -> Option<&Segment> {
         let segments = &self.epoch(epoch)?.segments;
         segments
@@ -336,7 +336,8 @@ impl Index {
         within.map(|edge| InFlight { acknowledged: edge, sent: edge }).collect()
     }
 
-    /// Marks a segment as compacted. `text` is its new content, or `None` if it was left unchanged.
+    /// Marks the segment `thinned` as compacted. `text` is the segment's new content, or `None` if
+    /// compaction left it unchanged.
     pub fn mark_compacted(&mut self, thinned: &Segment, text: Option<&str>) -> Result<()> {
         let Some(segment) = self.segment_at(&thinned.path) else {
             // The segment was deleted while it was being compacted. Remove its file again, in case

@@ -59,10 +59,10 @@ pub struct SegmentHeader {
     pub epoch: Epoch,
     /// The ordinal number of the agent run (epoch), used to sort runs chronologically.
     pub order: u64,
-    /// The last sequence number before this segment.
+    /// The sequence number of the last record before this segment.
     pub last: u64,
-    /// Separate counts of the stored, summarised and dropped records that precede this segment in
-    /// the same agent run (epoch).
+    /// The numbers of stored, summarised and dropped records that precede this segment in the same
+    /// run of the agent (epoch).
     pub totals: Totals,
     /// Whether the segment has been compacted, or was found not to be worth compacting.
     pub thinned: bool,
@@ -155,7 +155,7 @@ pub enum Item<'a> {
     Line(SeqSpan, &'a [u8]),
     /// A range of records that are corrupt or missing.
     Hole(SeqSpan),
-    /// The current end of the file, which may still grow.
+    /// The end of the file was reached. More records may be appended later.
     End,
 }
 
@@ -165,9 +165,9 @@ pub struct Scanner {
     pub(super) reader: LineReader<File>,
     /// The next expected sequence number.
     pub next: u64,
-    /// The sequence numbers of the line in the reader's buffer, if that line has yet to be
-    /// returned. A line is held back after `unread`, and when a range of missing or corrupt records
-    /// must be reported before it.
+    /// The sequence numbers covered by the buffered line, if it has been read but not yet returned
+    /// to the caller. This happens after `unread`, and when missing or corrupt records must be
+    /// reported before the line.
     held: Option<SeqSpan>,
     /// The number of corrupt lines so far, including a corrupt header.
     pub damaged: u64,
@@ -199,7 +199,8 @@ impl Scanner {
         file.seek(SeekFrom::Start(end.saturating_sub(bytes)))
     }
 
-    /// Reads the header. Must be called before the first [`Scanner::item`].
+    /// Reads the segment's header, or returns `None` if it is missing or invalid. Must be called
+    /// before the first call to [`Scanner::item`].
     pub fn base(&mut self) -> Option<SegmentHeader> {
         match self.reader.read_line() {
             Ok(LineEnd::Complete) => SegmentHeader::parse(self.reader.line()),
@@ -233,8 +234,8 @@ impl Scanner {
         self.held = Some(span);
     }
 
-    /// Advances to the next undamaged line that isn't entirely a duplicate of earlier records, and
-    /// returns its range of sequence numbers.
+    /// Advances to the next line, and returns its range of sequence numbers. Skips damaged lines,
+    /// and lines that only repeat earlier records.
     fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
             match self.reader.read_line() {

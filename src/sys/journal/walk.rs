@@ -13,7 +13,7 @@ use crate::base::error::Result;
 use crate::model::record::SeqSpan;
 use crate::sys::files;
 
-/// The number of corrupt lines in a segment.
+/// A segment file that contains corrupt lines, and the number of those lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DamagedLines {
     pub path: PathBuf,

@@ -73,7 +73,7 @@ impl<R: Read> LineReader<R> {
             self.line.clear();
         }
         let remaining = self.max - self.line.len();
-        // Usually, the whole line is already buffered.
+        // Fast path: the whole line is usually in the buffer already.
         let buffered = self.source.buffer();
         if let Some(newline) = find_newline(buffered).filter(|newline| *newline < remaining) {
             self.line.extend_from_slice(&buffered[..=newline]);

@@ -10,8 +10,8 @@
 
 use std::io::{self, Write};
 
-/// The escape sequences sent before and after a full redraw. `HIDE` hides the cursor. `SHOW` moves
-/// it two columns past the end of the frame, where typed input appears, and shows it again.
+/// The escape sequences sent before and after a full redraw. `HIDE` hides the cursor. `SHOW` shows
+/// the cursor again, two columns past the end of the frame, where typed input appears.
 const HIDE: &str = "\x1b[?25l";
 const SHOW: &str = "\x1b[2C\x1b[?25h";
 /// The escape sequences sent before and after a partial redraw. They preserve the cursor position,

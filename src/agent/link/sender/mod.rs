@@ -27,8 +27,8 @@ use states::StateQueue;
 const BATCH_BYTES: usize = 64 * 1024;
 /// Maximum number of changed target states to send at a time while the send window is full.
 const CONGESTED_STATES_MAX: usize = 8;
-/// How long to wait for the manager's `resume` message before sending target states anyway. Only a
-/// slow disk on the manager delays the message for longer.
+/// How long to wait for the manager's `resume` message before sending target states anyway. The
+/// message takes longer than this only if the manager's disk is slow.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The sending half of a session.
@@ -51,7 +51,7 @@ pub struct Sender {
     states: StateQueue,
     /// The read position in the spool, kept between batches.
     follower: Option<Follower>,
-    /// The epoch of the last records that were sent.
+    /// The agent run (epoch) to which the most recently sent records belong.
     sent_epoch: Option<Epoch>,
     /// The epochs that have been reported to the manager in a keepalive.
     announced: HashSet<Epoch>,
@@ -112,8 +112,8 @@ impl Sender {
 
         if lock(&self.session.shared).resumed && !self.has_resumed {
             self.has_resumed = true;
-            // Resend every target's state, because handling the manager's `resume` message may have
-            // changed the epoch ID of the current records.
+            // Reset the queue so that every target's state is sent again. The manager's `resume`
+            // message may have caused the current records to be given a new epoch ID.
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
@@ -126,9 +126,9 @@ impl Sender {
         }
     }
 
-    /// If the agent has just begun to suspect a network outage, returns a request for a record's
-    /// checksum. The request is sent only to make the manager reply, which proves that the network
-    /// works.
+    /// Returns a checksum request to send to the manager if the agent wants to test its network,
+    /// for example because it suspects an outage. The checksum itself is irrelevant: any reply
+    /// proves that the network works.
     fn network_probe(&self, path: PathSummary) -> Option<Cursor> {
         if path.queries == self.reported_path.queries {
             return None;
@@ -138,15 +138,17 @@ impl Sender {
         Some((epoch, sent).into())
     }
 
-    /// If the send window has been full for too long, returns a checksum request that serves the
-    /// same purpose as a TCP window probe. The manager's reply proves that all earlier records have
-    /// arrived. The manager replies even if a failing disk prevents it from acknowledging them.
+    /// Returns a checksum request to send if the send window has been full for too long.
+    ///
+    /// Like a TCP window probe, the request forces a reply, which proves that all earlier records
+    /// have arrived. The manager replies even if a failing disk prevents it from acknowledging
+    /// those records.
     fn window_probe(&self, now: Mono) -> Option<Cursor> {
         if !lock(&self.session.shared).flow.start_probe(now) {
             return None;
         }
-        // Ask about record 0, which doesn't exist, so that the manager can reply without looking up
-        // a checksum.
+        // Request the checksum of record 0. That record doesn't exist, so the manager can reply
+        // without a lookup.
         Some((self.session.epoch(), 0).into())
     }
 
@@ -198,9 +200,9 @@ impl Sender {
         }
 
         let has_pending_states = self.states.has_pending();
-        // Pending target states go first, but send records once more than half a window has been
-        // sent without any. Only records are acknowledged, so sending states alone would fill the
-        // window and stall the link.
+        // Give pending target states priority over records, until more than half of the send window
+        // has been used since the last record. The manager acknowledges only records, so sending
+        // nothing but states would fill the window and stall the link.
         if !has_pending_states || unmarked > window / 2 {
             let records = self.push_records(window, out);
             if records.is_some() {
@@ -228,13 +230,15 @@ impl Sender {
         ranges.iter().any(|range| shared.sent.get(&range.epoch).copied().unwrap_or(0) < range.last)
     }
 
-    /// Appends up to roughly `window` bytes of records from the oldest run that the manager is
-    /// missing. Returns the position of the last record, if any was added.
+    /// Appends up to roughly `window` bytes of records to `out`, taken from the oldest agent run
+    /// that the manager has not fully received. Returns the epoch and sequence number of the last
+    /// record appended, if any.
     fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
-        // Managers store runs in the order in which they arrive. So don't send the current run
-        // until the manager has reported which records it has from each earlier run.
+        // Don't send the current run's records until the manager has reported which records it has
+        // from each earlier run. Managers store runs in order of arrival, so the earlier runs must
+        // go first.
         let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {
@@ -280,8 +284,8 @@ impl Sender {
             _ => Follower::new(run, sent + 1),
         };
         let follower = self.follower.insert(follower);
-        // Older managers expect every epoch to start at record 1. This epoch starts later, so send
-        // a gap record for the preceding sequence numbers.
+        // Older managers expect every epoch (run of the agent) to start at record 1. If this epoch
+        // starts later, send a gap record that covers the preceding sequence numbers.
         follower.give_up(after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {

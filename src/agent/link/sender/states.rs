@@ -1,8 +1,8 @@
-//! Schedules the sending of each target's latest state.
+//! Decides when to send each target's latest state to the manager.
 //!
-//! All states are sent at the start of a session. After that, records normally keep the manager up
-//! to date. While there is a backlog, states are also sent when they change, and periodically in
-//! full.
+//! All states are sent at the start of a session. After that, the stream of records normally keeps
+//! the manager up to date. If a backlog delays the records, each state is also sent when it
+//! changes, and all states are resent periodically.
 
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
@@ -14,20 +14,20 @@ use crate::sys::clock;
 
 /// Minimum interval between checks for changed target states while there is a backlog of records.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// Minimum pause between passes that send the state of every target, while there is a backlog of
-/// records. On a slow link the pause is longer, so that states use at most a fifth of the
-/// bandwidth.
+/// While there is a backlog of records, the agent periodically sends the state of every target.
+/// This is the minimum pause between two such rounds. On a slow link the pause is longer, so that
+/// the states use at most a fifth of the bandwidth.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// The targets whose states are waiting to be sent.
 #[derive(Default)]
 pub(super) struct StateQueue {
-    /// Targets with an urgent change, which are sent first.
+    /// The targets that have an urgent state change. Their states are sent before all others.
     urgent: VecDeque<Name>,
     /// The targets whose states have yet to be sent in the current pass over all targets.
     round: VecDeque<Name>,
-    /// The sequence number up to which all state changes have been sent or queued. `None` before
-    /// the first pass over all targets.
+    /// All changes to target states up to this record sequence number have been sent or queued.
+    /// `None` until the states of all targets have been queued for the first time.
     queued_through: Option<u64>,
     refreshed_at: Mono,
     /// When the current pass over all targets started.
@@ -51,11 +51,11 @@ impl StateQueue {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Queues the targets whose states have changed. If it is time to resend the state of every
-    /// target, queues all targets as well. Returns `false` if the call was skipped.
+    /// Queues the targets whose states have changed, or all targets if a full resend is due.
+    /// Returns whether a refresh took place.
     ///
-    /// The first call is never skipped. Later calls are skipped unless there is a backlog of
-    /// records (`is_behind`) and `REFRESH_INTERVAL` has passed since the last refresh.
+    /// The first call always refreshes. Later calls do so only if there is a backlog of records
+    /// (`is_behind`) and `REFRESH_INTERVAL` has passed since the last refresh.
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
@@ -89,8 +89,9 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // Queue every other target that has changed up to `seq`, so that its state is sent too. The
-        // manager assumes that the states it receives reflect every record up to `seq`.
+        // Fetch the states of the dequeued targets as of the latest record, `seq`. The manager
+        // assumes that the states it receives reflect every record up to `seq`, so also queue every
+        // other target that has changed by then.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
@@ -106,8 +107,8 @@ impl StateQueue {
     /// Queues the targets in `changed`, and records that all state changes up to sequence number
     /// `seq` have been queued.
     ///
-    /// Each name is paired with whether its change is urgent. Urgent targets go in the `urgent`
-    /// queue, and the others in `round`.
+    /// The flag next to each name is `true` if the change is urgent. Such targets are added to
+    /// `self.urgent`, and the others to `self.round`.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

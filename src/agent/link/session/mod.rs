@@ -31,12 +31,11 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// Limit on the forks that are created to fill gaps in one manager's history. A fork resends
-/// existing records under a new epoch ID.
+/// The number of forks at which the agent stops creating more of them to fill gaps in a manager's
+/// history. A fork resends existing records to that manager under a new epoch ID.
 ///
-/// Gaps are filled only while the manager has fewer than this many forks of any kind. The rest of
-/// `FORKS_MAX` is reserved for when the agent is restored from a VM snapshot, because the session
-/// would then end if it could not fork.
+/// Forks of any kind count towards this limit. The rest of `FORKS_MAX` is reserved for restores
+/// from a VM snapshot, because after a restore the session ends if the agent can't create a fork.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
 /// State shared by a session's reader and writer threads.
@@ -49,7 +48,8 @@ pub(crate) struct SessionState {
     /// The last sequence number sent in each epoch. An epoch has an entry only once the agent knows
     /// which of its records the manager has.
     pub sent: HashMap<Epoch, u64>,
-    /// Ongoing searches for the point at which the manager's records diverge from ours.
+    /// For each agent run that is being compared with the manager's copy, the search for the point
+    /// at which the two sets of records diverge.
     searches: HashMap<Epoch, ForkSearch>,
     /// The records whose checksums the agent still has to request from the manager. Each keepalive
     /// carries at most one request.
@@ -117,9 +117,10 @@ impl Session {
         }
     }
 
-    /// Handles one line from the manager. An error is the reason for ending the session.
+    /// Handles one line from the manager. Returns an error with the reason if the session must end.
     pub(crate) fn handle_line(&self, line: &[u8]) -> Result<(), String> {
-        // Ignore messages that arrive after the session was replaced.
+        // Record the contact with the manager. If this session has already ended or been replaced,
+        // stop without handling the message.
         if !lock(&self.agent.managers).record_contact(self.serial, clock::mono()) {
             return Err(self.end_reason("ended"));
         }
@@ -129,7 +130,8 @@ impl Session {
         self.handle_message(Message::parse(line)?)
     }
 
-    /// Returns `reason`, unless the real cause is that a newer connection replaced this one.
+    /// Returns why the session ended: "replaced by a newer connection" if that is the case, and
+    /// otherwise `reason`.
     fn end_reason(&self, reason: &str) -> String {
         if lock(&self.agent.managers).is_current(self.serial) {
             reason.to_string()
@@ -160,7 +162,8 @@ impl Session {
         }
     }
 
-    /// Handles the manager's report of which records it has, given as one cursor per epoch.
+    /// Handles the manager's report of which records it already has. There is one cursor per epoch
+    /// (agent run).
     ///
     /// A cursor is ignored if its epoch is unknown, or if the agent has already determined where to
     /// resume sending that epoch.
@@ -191,9 +194,9 @@ impl Session {
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager has records that this process never wrote, as happens after a snapshot
-            // restore. Start a new epoch after our last record, and then compare the earlier
-            // records with the manager's.
+            // The manager has records that this process never wrote, which happens if this host was
+            // restored from a snapshot. Give all records after our last one a new epoch ID, and
+            // then compare the earlier records with the manager's copies.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).compare_requests.push_back((epoch, cursor.seq).into());
             return Ok(());
@@ -205,16 +208,18 @@ impl Session {
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
-        // Continue any ongoing search for the point where our records and the manager's diverge.
-        // Abandon it if the manager reports a cursor of 0, as it does when its disk has failed and
-        // it can't store anything. The comparison is repeated in that manager's next session.
+        // Resume the search, if any, for the point where our records and the manager's diverge.
+        // Discard it if the manager's cursor is 0, which happens when a failed disk keeps the
+        // manager from storing anything. The records are then compared again in the manager's next
+        // session.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
             _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
         };
-        // Compare checksums only if the search for the point of divergence is unfinished and the
-        // manager has specified which record to compare. Older managers never specify one.
+        // Compare checksums only if we are still searching for the point where our records and the
+        // manager's diverge, and the manager has named a record to compare. Older managers never
+        // name one.
         let record_to_compare = if search.next().is_some() { cursor.record } else { None };
         if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
@@ -227,14 +232,15 @@ impl Session {
             }
         }
 
-        // Restoring a VM snapshot never changes a run's first record. So if even that record
-        // differs from the manager's copy, the cause is different: the agent deleted records and
-        // later recovered them, for example after a power cut, and the manager holds a gap or
-        // summary in their place.
+        // Detect a "refill", in which the agent resends records that it had reported as missing.
+        // This happens if the agent deleted records and later recovered them, for example after a
+        // power cut, while the manager holds a gap or summary in their place. The sign is that even
+        // the run's first record differs from the manager's copy, which restoring a VM snapshot
+        // never causes.
         //
-        // Resending such records (a "refill") requires a fork, that is, a new epoch ID for them.
-        // Many runs can be affected at once, and each needs its own fork, so refill only while this
-        // manager has fewer than `REFILL_FORKS_MAX` forks.
+        // Resent records need a fork, that is, a new epoch ID. Many runs can be affected at once,
+        // and each needs its own fork, so refill only while this manager has fewer than
+        // `REFILL_FORKS_MAX` forks.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
         let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
@@ -265,9 +271,9 @@ impl Session {
         Ok(())
     }
 
-    /// Shortens a status message that asks the manager for a checksum. Runs that are still being
-    /// compared with the manager's records are omitted, except for the current run and the one that
-    /// the request is about.
+    /// Shortens `status` if it asks the manager for a checksum, by omitting the agent runs that are
+    /// still being compared with the manager's records. The current run and the run whose checksum
+    /// is requested are always kept.
     ///
     /// After a power cut, hundreds of deleted runs can reappear on disk, and comparing each takes
     /// several requests. If every request listed all of those runs, the requests would occupy a
@@ -285,7 +291,8 @@ impl Session {
         status.more |= status.epochs.len() < listed;
     }
 
-    /// Returns the epoch under which this manager receives new records.
+    /// Returns the epoch (the ID of the agent's run) with which new records are labelled when they
+    /// are sent to this manager.
     pub(crate) fn epoch(&self) -> Epoch {
         let current = self.agent.parts(self.serial).pop();
         current.map_or(self.agent.recorder.spool.epoch, |part| part.range.epoch)
@@ -296,8 +303,8 @@ impl Session {
             return Ok(());
         }
         let sent = lock(&self.shared).sent.get(&epoch).copied();
-        // For earlier runs, tolerate an acknowledgement of more records than were sent. After a
-        // power failure, the manager may have more records than survived on this host.
+        // For an earlier run of the agent, allow the manager to acknowledge more records than were
+        // sent. After a power failure, the manager may have records that were lost on this host.
         let is_earlier = epoch != self.epoch();
         let Some(sent) = sent.filter(|sent| seq <= *sent || is_earlier) else {
             let sent = sent.unwrap_or(0);
@@ -380,17 +387,19 @@ impl Agent {
         }
     }
 
-    /// Returns all runs, oldest first, as seen by the manager whose session has the given serial
-    /// number. A run is split into parts wherever it continued under a new epoch ID for that
-    /// manager, which happens after the agent's host is restored from a snapshot.
+    /// Returns all of the agent's runs, oldest first, as seen by the manager of the session with
+    /// this `serial` number.
+    ///
+    /// After the agent's host is restored from a snapshot, a run may continue under a new epoch ID
+    /// for that manager. Such a run is returned as one part per epoch.
     fn parts(&self, serial: u64) -> Vec<RunPart> {
         let runs = self.recorder.spool.runs();
         lock(&self.managers).parts(serial, runs)
     }
 
-    /// Returns the agent's runs from which the session's manager may be missing records, oldest
-    /// first and always ending with the current run. Also returns whether the list was truncated to
-    /// fit in a keepalive.
+    /// Returns the agent runs whose records the manager of session `serial` may not have in full.
+    /// The list is oldest first, and always ends with the current run. The flag is `true` if the
+    /// list was truncated to fit in a keepalive.
     pub(crate) fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);
@@ -460,8 +469,8 @@ impl Agent {
         }
     }
 
-    /// Applies `update` to the managers' progress in `epoch`, then deletes the records that all
-    /// managers have acknowledged.
+    /// Applies `update` to the state of the known managers. Then deletes the records that all
+    /// managers have acknowledged from the agent run that `epoch` belongs to.
     pub(crate) fn update_progress(&self, epoch: Epoch, update: impl FnOnce(&mut KnownManagers)) {
         let mut managers = lock(&self.managers);
         update(&mut managers);

@@ -45,7 +45,8 @@ fn power<const N: usize>(signature: &[u8], exponent: &[u8], modulus: &[u8]) -> V
 /// Builds the only valid EMSA-PKCS1-v1_5 encoding of `digest` in `len` bytes (section 9.2).
 fn pkcs1(digest: &[u8], len: usize) -> Vec<u8> {
     let digest_len = digest.len() as u8;
-    // The object identifiers of SHA-256, SHA-384 and SHA-512 end in 1, 2 and 3.
+    // The object identifiers of SHA-256, SHA-384 and SHA-512 end in 1, 2 and 3 respectively, so
+    // compute that byte from the digest's length.
     let hash = [6, 9, 0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, digest_len / 16 - 1, 5, 0];
     let end = [&[0, 0x30, digest_len + 17, 0x30, 13], &hash[..], &[4, digest_len], digest].concat();
     [&[0, 1], &vec![0xff; len - 2 - end.len()][..], &end].concat()

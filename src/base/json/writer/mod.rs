@@ -85,8 +85,8 @@ pub(crate) fn expand_exponent(number: &str) -> String {
     if exponent.starts_with('-') {
         format!("{sign}0.{}{digits}", "0".repeat(places.saturating_sub(1)))
     } else {
-        // Only numbers of magnitude 1e16 or more are written with a positive exponent. An `f64`
-        // prints with at most 17 significant digits, so they all come before the decimal point.
+        // Pad the digits with zeros. No decimal point is needed: a positive exponent is only used
+        // from 1e16 upwards, and an `f64` prints with at most 17 significant digits.
         format!("{sign}{digits:0<width$}", width = places + 1)
     }
 }

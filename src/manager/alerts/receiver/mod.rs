@@ -46,7 +46,8 @@ const BURST_WAIT: Duration = Duration::from_secs(80);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Maximum number of targets for which the last reported condition is remembered.
 const LATEST_MAX: usize = 200;
-/// Maximum number of earlier e-mails that one message is marked as a reply to.
+/// Maximum number of earlier e-mails that one message refers to, so that mail clients show it as a
+/// reply to them.
 const THREADS_MAX: usize = 20;
 /// The value that `try_at` holds while a delivery attempt is in progress.
 const ATTEMPT_RUNNING: Wall = Wall(u64::MAX);
@@ -57,8 +58,8 @@ pub struct Notified {
     pub condition: Condition,
     pub since: Wall,
     pub at: Wall,
-    /// Whether the receiver's view of this condition is uncertain, because a message about it was
-    /// abandoned and may or may not have arrived.
+    /// Whether it is uncertain what the receiver has been told, because a message was abandoned and
+    /// may or may not have arrived.
     unsure: bool,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
@@ -73,23 +74,25 @@ pub struct ReceiverState {
     pub in_flight: Option<Notification>,
     /// The sequence number of the last finished outage that was reported to the receiver.
     pub ended_notified: Option<u64>,
-    /// The value that `ended_notified` will take once the message in flight is delivered.
+    /// The sequence number of the last finished outage when the message in flight was created. It
+    /// is copied to `ended_notified` once that message is delivered.
     pub ended_in_flight: Option<u64>,
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The time of the latest fleet edit whose target renames have been applied to this state.
-    /// Renames in later edits are still pending.
+    /// The time of the latest fleet file edit that the target names in this state reflect. Renames
+    /// in later edits have yet to be applied.
     pub named_at: Option<Wall>,
-    /// The targets that recent messages were about, each with the last condition that this receiver
-    /// was told of. The least recently reported target comes first.
+    /// The targets in recent messages, each with the condition that was last reported to this
+    /// receiver. The least recently reported target comes first.
     pub latest: Option<Vec<(Name, Notified)>>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
     /// targets that one agent can't check.
     pub(crate) incidents: Option<Vec<Incident>>,
-    /// The value that `incidents` will take once the message in flight is delivered.
+    /// The new value for `incidents`, to be applied once the message that is being sent has been
+    /// delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
     /// The e-mail recipients that the server refused, or `None` if it has never refused any.
     pub(crate) recipients: Option<Recipients>,
@@ -121,26 +124,30 @@ pub struct Receiver {
     /// The targets and agents that the rule's `targets` patterns select.
     part: Selection,
     pub state: ReceiverState,
-    /// When the current `group_wait` period began.
+    /// When the receiver began collecting changes for its next message (the `group_wait` period),
+    /// or `None` if it isn't collecting any.
     waiting_since: Option<Wall>,
-    /// When the current `group_wait` period ends.
+    /// When the current `group_wait` period ends. Changes during this period are collected into one
+    /// message.
     due_at: Wall,
     /// When the last large message (one with at least [`BURST_MIN`] events) was created.
     burst_at: Wall,
-    /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`].
+    /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`] while an attempt is in
+    /// progress.
     try_at: Wall,
     /// Whether deliveries are being rejected for a reason that is unlikely to go away by itself,
     /// such as a bad address. If so, the other receivers are notified of the failure.
     is_rejecting: bool,
-    /// Whether the last delivery failure was for an earlier message, not the current one.
+    /// Whether the last failed delivery was of an earlier message. If so, the next failure restarts
+    /// the retry backoff.
     is_failure_past: bool,
     /// When and why the receiver was disabled, or `None` if it is enabled. A receiver is disabled
     /// if its settings can't be used in this process's environment.
     disabled: Option<(Wall, String)>,
-    /// When the receiver was last enabled, or last stopped failing.
+    /// When the alert receiver was last enabled, or last recovered from a delivery failure.
     repaired_at: Wall,
     save_at: Option<Wall>,
-    /// When the receiver is next due to be notified that a target can't be checked.
+    /// When the next notification about targets that can't be checked is due, if any.
     incident_at: Option<Wall>,
 }
 
@@ -154,9 +161,11 @@ impl Receiver {
         receiver
     }
 
-    /// Applies a changed rule. If the destination may have changed, any backoff or permanent
-    /// rejection is cleared. This is always the case for a webhook whose URL is read from a file,
-    /// because the file can change at any time.
+    /// Replaces the receiver's alert rule.
+    ///
+    /// If the destination may have changed, this clears any backoff or permanent rejection. A
+    /// webhook whose URL is read from a file is always treated as changed, because the file can be
+    /// edited at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
         let may_be_other = self.rule.way != rule.way
             || self.rule.headers != rule.headers
@@ -274,8 +283,8 @@ impl Receiver {
         if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
-    /// Returns the alerts to send about agents that have lost or regained the ability to check some
-    /// targets, including reminders. Each comes with its message text.
+    /// Returns the alerts and reminders that are due about agents that can't check some of their
+    /// targets, or that can check them again. Each alert is paired with its message text.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.state.notified.keys() {
@@ -298,9 +307,12 @@ impl Receiver {
         changes
     }
 
-    /// Stores the updated `incidents` immediately, without waiting for a delivery, and records when
-    /// the next "target can't be checked" alert is due. If `review` opened a new incident, this
-    /// also ends the `group_wait` period.
+    /// Applies the result of reviewing the open incidents, which are reported problems in which an
+    /// agent can't check its targets.
+    ///
+    /// Stores `incidents` immediately, without waiting for a message to be delivered, and records
+    /// when the next such alert is due. If `review` opened a new incident, also ends the
+    /// `group_wait` delay.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -308,8 +320,8 @@ impl Receiver {
             self.save_at = Some(now);
         }
         if review.agents.values().any(AgentReview::has_opened) {
-            // End the `group_wait` period now. An incident is only opened once its problem has
-            // lasted for `group_wait`, so there is no need to wait again.
+            // Skip the `group_wait` delay by backdating its start. An incident is opened only after
+            // its problem has lasted for `group_wait`, so there is no need to wait again.
             let waited_since = now.before(self.rule.group_wait);
             self.waiting_since = Some(self.waiting_since.unwrap_or(now).min(waited_since));
         }
@@ -330,7 +342,7 @@ impl Receiver {
         Some(incidents).filter(|incidents| !incidents.is_empty())
     }
 
-    /// Makes `message` the message in flight, which is saved and then sent.
+    /// Starts the delivery of `message`, which is first saved to disk and then sent.
     fn begin(&mut self, message: Notification) {
         let now = message.at;
         if message.events.len() >= BURST_MIN {
@@ -343,9 +355,11 @@ impl Receiver {
         self.state.in_flight = Some(message);
     }
 
-    /// Forgets resolved problems once their recovery message no longer needs to be resent (only
-    /// Alertmanager needs it resent). If the manager was renamed, also forgets what was reported
-    /// under its old name.
+    /// Removes obsolete entries from the record of what the receiver has been told.
+    ///
+    /// A resolved problem is removed once its recovery no longer has to be resent, which only
+    /// Alertmanager requires. If the manager was renamed, the entry under its old name is removed
+    /// too.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -355,8 +369,8 @@ impl Receiver {
         });
     }
 
-    /// Starts or continues the `group_wait` period, and returns whether it is still running.
-    /// Watchdog (`alive`) messages are never delayed.
+    /// Returns whether to hold back the next message until the `group_wait` delay has passed, and
+    /// starts that delay if necessary. Watchdog (`alive`) messages are never delayed.
     fn continue_grouping(
         &mut self,
         differences: &[Change],
@@ -378,9 +392,9 @@ impl Receiver {
         now < self.due_at
     }
 
-    /// Updates the names of renamed targets. If the receiver is an incident management service,
-    /// open problems keep their old name, because an incident must be resolved under the name it
-    /// was opened with.
+    /// Applies target renames to the receiver's state. For an incident management service, open
+    /// problems keep their old target name, because an incident must be resolved under the name
+    /// that it was opened with.
     fn rename(&mut self, catalogue: &Catalogue) {
         let named_at = self.state.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() {
@@ -402,7 +416,7 @@ impl Receiver {
         }
     }
 
-    /// Returns the past outages that have not been reported yet.
+    /// Returns the outages that have ended but have not been reported to this receiver yet.
     ///
     /// An outage shorter than `group_wait` is included only if its start was reported. A new
     /// receiver skips all outages that ended before it was added.
@@ -421,12 +435,11 @@ impl Receiver {
         ended
     }
 
-    /// Returns the events for a message: the changes in order of severity, then the finished
-    /// outages.
+    /// Selects the events for the next alert message: first the state changes, in order of
+    /// severity, and then the outages that have ended.
     ///
-    /// Changes that the receiver is not subscribed to are left out, but are recorded as if they had
-    /// been sent. If a subject has an entry in `texts`, that text replaces the event's default
-    /// description.
+    /// Changes that the receiver is not subscribed to are omitted, but are still marked as sent.
+    /// `texts` overrides the default event description for the subjects that it contains.
     fn pick_events(
         &mut self,
         facts: &impl AlertSource,
@@ -473,9 +486,9 @@ impl Receiver {
         events
     }
 
-    /// Returns whether the receiver would miss the finished `outage` unless it gets its own entry
-    /// in the message. `events` holds the message's other events, and `ended` holds all finished
-    /// outages that are still unreported.
+    /// Returns whether the finished `outage` needs its own entry in the message, because the
+    /// receiver would otherwise not learn of it. `events` holds the message's other events, and
+    /// `ended` holds all finished outages that are still unreported.
     fn needs_own_entry(
         &self,
         outage: &AlertEvent,
@@ -483,20 +496,21 @@ impl Receiver {
         events: &[AlertEvent],
     ) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
-            // The message already has an event about this subject. List `outage` separately only if
-            // that event reports a different problem or a later outage.
+            // The message already has an event about this subject. Give `outage` its own entry only
+            // if that event is about a different condition or a later outage.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(known) = self.state.notified.get(&outage.subject) else { return true };
-        // If the receiver was told that the subject's latest outage began, it will get a normal
-        // recovery event. In that case, list none of the subject's outages separately.
+        // If the receiver was already notified of the latest outage of this target or agent, it
+        // will get a normal recovery event. In that case, don't also list any of the outages
+        // separately.
         let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
         let is_known = known.condition == Condition::Down && !known.unsure;
         !is_known || known.at < last.began()
     }
 
-    /// Returns when the current `group_wait` period ends. Returns `None` if no such period is in
-    /// progress, or if a message is in flight.
+    /// Returns when the receiver will stop collecting changes into one message (the `group_wait`
+    /// period). Returns `None` if it isn't collecting any, or if a message is in flight.
     pub fn waits_until(&self) -> Option<Wall> {
         if self.waiting_since.is_some() && self.state.in_flight.is_none() {
             Some(self.due_at)
@@ -505,8 +519,8 @@ impl Receiver {
         }
     }
 
-    /// Returns when the next reminder or the next alert about an uncheckable target is due,
-    /// assuming that nothing changes until then.
+    /// Returns when the next reminder or the next "target can't be checked" alert is due, whichever
+    /// comes first. Assumes that nothing changes until then.
     pub fn reminds_at(&self) -> Option<Wall> {
         let oldest = self.state.notified.values().map(|known| known.at).min();
         let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
@@ -540,11 +554,11 @@ impl Receiver {
         self.save_at.take_if(|at| *at <= now).map(|_| self.state.clone())
     }
 
-    /// Schedules another save after a failed one.
+    /// Schedules a retry after saving the receiver's state has failed.
     ///
-    /// Alerts are still sent, although a restart may then repeat them, because a duplicate is
-    /// better than a lost alert. A watchdog ("manager is alive") message is dropped, because a
-    /// manager that cannot save its state is not healthy.
+    /// Alerts are still sent. A restart may then repeat them, but a duplicate is better than a lost
+    /// alert. A watchdog ("manager is alive") message is dropped, because a manager that cannot
+    /// save its state is not healthy.
     pub fn handle_save_failure(&mut self, now: Wall) {
         self.save_at.get_or_insert(now.after(SAVE_RETRY_DELAY));
         self.state
@@ -571,7 +585,8 @@ impl Receiver {
         Some(message)
     }
 
-    /// Makes `message` a reply to the e-mails that first reported the problems in it.
+    /// Prepares `message` for delivery as a reply to the e-mails that first reported its problems,
+    /// so that mail clients show them in one thread.
     pub(crate) fn add_to_threads(&self, message: Notification) -> Attempt {
         let mut replies_to = Vec::new();
         for event in &message.events {
@@ -624,9 +639,11 @@ impl Receiver {
         self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
-    /// Abandons the message that is being sent. It may or may not have arrived, so for each target
-    /// or other subject in it, assume that the receiver knows the worse of two conditions: the one
-    /// reported earlier and the one in this message.
+    /// Abandons the message that is being sent.
+    ///
+    /// The message may or may not have arrived, so it is uncertain what the receiver knows about
+    /// each target or other subject in it. The receiver is assumed to know whichever condition is
+    /// worse: the one reported earlier, or the one in this message.
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
@@ -640,9 +657,11 @@ impl Receiver {
         self.save_at = Some(now);
     }
 
-    /// Returns the condition that `message` reports for each subject. If a subject was last
-    /// reported as down, an event that describes a past outage counts as its recovery. This does
-    /// not apply to services that track incidents, such as PagerDuty.
+    /// Returns the condition that `message` reports for each subject (such as a target or an
+    /// agent).
+    ///
+    /// If a subject was last reported as down, an event about a finished outage counts as its
+    /// recovery. This rule does not apply to services that track incidents, such as PagerDuty.
     fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut reported = BTreeMap::new();
         // For incident services such as PagerDuty, don't count an event about a past outage as a
@@ -664,11 +683,12 @@ impl Receiver {
         reported.into_iter().collect()
     }
 
-    /// Returns the ID of the e-mail thread to use for alerts about `subject` after `message` has
-    /// been sent. If `subject` has no thread yet, `message` starts one.
+    /// Returns the ID of the e-mail thread that later alerts about `subject` should continue, once
+    /// `message` has been sent. If `subject` has no thread yet, `message` starts one. Returns
+    /// `None` if threads are not used for this receiver or subject.
     fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
-        // Use threads only for e-mail, and not for the manager's periodic watchdog messages, which
-        // would form one endless thread.
+        // Only e-mail has message threads. Leave out the manager's periodic watchdog messages,
+        // which would otherwise form one endless thread.
         if !matches!(self.rule.way, DeliveryMethod::Mail(_))
             || matches!(subject, Subject::Manager(_))
         {
@@ -679,7 +699,8 @@ impl Receiver {
         known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
     }
 
-    /// Returns the condition of `subject` that was last reported to the receiver.
+    /// Returns the condition that was last reported to the receiver for `subject` (such as a target
+    /// or an agent), or `Fine` if none was.
     fn known(&self, subject: &Subject) -> Condition {
         self.state.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
@@ -734,8 +755,8 @@ impl Receiver {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
         });
         subjects.extend(self.state.notified.keys().cloned());
-        // Skip the subjects that mean "this agent can't check some targets". Their state differs
-        // from one receiver to another, so `coverage_changes` handles them separately.
+        // Skip the `Coverage` subjects, which report that an agent can't check some targets. Their
+        // state is specific to each receiver, so `coverage_changes` handles them separately.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
         for subject in subjects {
@@ -745,8 +766,10 @@ impl Receiver {
         changes
     }
 
-    /// Returns the change to report for `subject`, if any. `ended` is the event that ended the
-    /// subject's most recent outage. That outage lasted from `ended.was.since` to `ended.is.since`.
+    /// Returns the change to report for `subject`, if any.
+    ///
+    /// `ended` is the recovery event of the subject's most recent finished outage. Its `was.since`
+    /// and `is.since` fields give the start and the end of that outage.
     fn difference(
         &self,
         facts: &impl AlertSource,
@@ -756,13 +779,13 @@ impl Receiver {
     ) -> Option<Change> {
         let is = self.wanted_fact(facts, &subject)?;
         let known = self.surely_known(&subject, is, now);
-        // Use the `ended` outage only if the subject was last reported as down and has recovered
-        // since that report.
+        // Ignore the finished outage in `ended` unless the receiver was last told that the subject
+        // is down, and the outage ended after that reported state began.
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // The subject is healthy now, so report the end of `outage`. Any failure since then was
-            // too short to count as an outage, or `outage` would not be the most recent one.
+            // The subject is healthy now, so report the end of `outage`. Because `outage` is the
+            // most recent one, any later failure must have been too short to count as an outage.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
             // Report a new outage, because the subject has recovered and failed again since it was
             // last reported as down.
@@ -774,22 +797,22 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns what the receiver can be assumed to know about `subject`, which is normally the last
-    /// notification that it was sent.
+    /// Returns the last notification about `subject` that the receiver can be assumed to have
+    /// received.
     ///
-    /// If that notification reported the current condition (`is`) but may have been lost, it is
-    /// treated as never sent. The returned condition is then `Fine`, so that an ongoing problem is
-    /// reported again.
+    /// A notification that may have been lost is ignored if it reported the current condition
+    /// (`is`). The returned condition is then `Fine`, so that an ongoing problem is reported again.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
         known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
     }
 
-    /// Returns whether the current condition, `is`, needs a message. It does if it has changed, if
-    /// a certificate has crossed a warning threshold, or if a reminder is due.
+    /// Returns whether the receiver should be notified of the current condition, `is`. That is the
+    /// case if `is` differs from the last reported condition (`known`), if a certificate has
+    /// crossed a warning threshold, or if a reminder is due.
     fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
-        // Don't report the removal of a subject that had no open problem.
+        // Don't notify about a removed target or agent unless it had an ongoing problem.
         if known.fact().is_fine() && is.condition == Condition::Gone {
             return false;
         }
@@ -802,9 +825,9 @@ impl Receiver {
     ///
     /// A slow target counts as up unless the receiver subscribes to `slow`.
     ///
-    /// The outage of a flapping target is treated as ongoing until the flapping ends, so its
-    /// condition can be `Down` while it is responding. Such a target is reported as flapping. If
-    /// the receiver was already told that it is down, this returns `None` instead.
+    /// A flapping target can have the condition `Down` even while it is responding, because its
+    /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
+    /// receiver was already told that it is down. In that case, the result is `None`.
     fn wanted_fact(&self, facts: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
         let is = facts.fact(subject)?;
         let condition = match is.condition {

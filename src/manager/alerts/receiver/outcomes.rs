@@ -17,14 +17,16 @@ impl Receiver {
         self.disabled.as_ref().or(self.state.failing.as_ref())
     }
 
-    /// Returns the recipients that the mail server refused for the latest message, if it accepted
-    /// the other recipients.
+    /// Returns the recipients that the mail server refused when it accepted the latest message for
+    /// the others.
     pub(crate) fn refused_recipients(&self) -> &[RefusedRecipient] {
         self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
     }
 
-    /// Returns the health of the receiver itself, and its last delivery error (empty if there is
-    /// none). The health is `None` if delivery is failing but the failure may be temporary.
+    /// Returns whether deliveries to this receiver are working, as a condition, together with the
+    /// last delivery error (empty if there is none).
+    ///
+    /// The condition is `None` while deliveries are failing for a reason that may be temporary.
     pub fn fact(&self) -> (Option<TimedCondition>, String) {
         let Some((since, error)) = self.failure() else {
             let since = self.state.delivered_at.unwrap_or_default().max(self.repaired_at);
@@ -102,8 +104,8 @@ impl Receiver {
         log_line
     }
 
-    /// Records which recipients of a delivered message were refused. Returns a line to log for each
-    /// recipient that was not refused before.
+    /// Records which recipients the mail server refused when it accepted a message. Returns a log
+    /// line for each newly refused recipient.
     pub(crate) fn record_receipt(
         &mut self,
         attempt: &Attempt,
@@ -158,9 +160,11 @@ impl Receiver {
         vec![log_line]
     }
 
-    /// Marks the receiver as working again after an extra delivery succeeds: either a test message,
-    /// or a resend to recipients that an earlier attempt didn't reach. If a message was waiting for
-    /// the hourly retry, it becomes due immediately.
+    /// Marks the receiver as working again after a test message succeeds, or after a resend reaches
+    /// recipients that an earlier attempt missed. If a rejected message was waiting for its hourly
+    /// retry, it becomes due immediately.
+    ///
+    /// Returns a line to log if the receiver has recovered.
     fn resume(&mut self, now: Wall) -> Option<String> {
         if self.state.in_flight.is_none() {
             return self.clear_failure(now);

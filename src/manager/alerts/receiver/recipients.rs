@@ -19,11 +19,11 @@ const DEFERRED_MAX: usize = 20;
 /// How long to keep retrying a message for a recipient that the mail server refused.
 const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
-/// The recipients of an e-mail receiver that the mail server refused, and the messages that have
-/// not reached them yet.
+/// Tracks which of an e-mail receiver's recipients the mail server has refused, and the messages
+/// that are still to be delivered to them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Recipients {
-    /// The recipients for whom the mail server refused the latest message.
+    /// The recipients that the mail server rejected when the latest message was sent.
     pub(crate) refused: Vec<RefusedRecipient>,
     deferred: Vec<Deferred>,
 }

@@ -36,7 +36,8 @@ pub struct ReportedOutage {
     pub span: Span,
 }
 
-/// The notifications that one receiver would have been sent under each set of rules.
+/// The notifications that one receiver would have been sent under the current rules and under the
+/// candidate rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReceiverComparison {
     pub receiver: Name,
@@ -48,7 +49,8 @@ pub struct ReceiverComparison {
     pub candidate: Option<Vec<Notification>>,
 }
 
-/// The outcome of replaying a period under two sets of rules.
+/// The outcome of replaying past results under two sets of alert rules, so that they can be
+/// compared.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rehearsal {
     /// The period that was replayed. It starts later than requested if the older results have been
@@ -60,7 +62,7 @@ pub struct Rehearsal {
     pub receivers: Vec<ReceiverComparison>,
 }
 
-/// The outcome of replaying a period under one set of rules.
+/// The outcome of replaying a period of stored history under one set of alert rules.
 struct Replay {
     first_arrival: Option<Wall>,
     /// The notifications sent, by receiver.
@@ -128,7 +130,7 @@ impl ReceiverComparison {
 }
 
 impl ReportedOutage {
-    /// Returns whether both outages are of the same target and overlap in time.
+    /// Returns whether the two outages affect the same target and overlap in time.
     fn overlaps(&self, other: &ReportedOutage) -> bool {
         self.target == other.target
             && self.span.from < other.span.until
@@ -276,8 +278,8 @@ impl<'f> ReplayManager<'f> {
         self.next_round_at = self.idle_until(now).max(now.after(rounds::MIN_ROUND_INTERVAL));
     }
 
-    /// Returns the earliest time at which an evaluation could find a change without new input.
-    /// Skipping ahead to that time keeps long replays fast.
+    /// Returns the earliest time at which a state or alert could change even if no new records
+    /// arrive. Skipping ahead to that time keeps long replays fast.
     fn idle_until(&mut self, now: Wall) -> Wall {
         let receivers = self.receivers.iter().map(|(receiver, _)| receiver);
         let is_waiting = receivers.clone().any(|receiver| receiver.waits_until().is_some());
@@ -285,9 +287,9 @@ impl<'f> ReplayManager<'f> {
         let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
-        // Don't skip ahead while a receiver is in its `group_wait` period, or has yet to see this
-        // round's results. `pause` is the time until the receivers are next updated, so it is below
-        // the maximum if this round didn't update them.
+        // Don't skip ahead while an alert receiver is in its `group_wait` period, or has yet to see
+        // the results of this evaluation round. `pause` is the time until the receivers are next
+        // updated, so a value below the maximum means that this round didn't update them.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

@@ -33,8 +33,8 @@ pub trait AlertSource {
     /// Builds the alert event for a change, including a description and the target's status as seen
     /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns the reason why each stale or unknown target can't be checked, even if the grace
-    /// period before the problem is reported has not ended yet. Muted targets are omitted.
+    /// Returns, for each unmuted target whose state is stale or unknown, why it can't be checked.
+    /// This includes problems that are too recent to be reported yet.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target can currently be checked, and since when.
     fn visibility(&self, target: &Name) -> Visibility;
@@ -45,7 +45,8 @@ pub trait AlertSource {
     }
 }
 
-/// A read-only view of the monitoring state at time `now`, as of the last [`Board::settle`].
+/// A read-only view of the state of all targets and agents. It reflects the last call to
+/// [`Board::settle`], and uses `now` as the current time.
 pub struct BoardView<'b> {
     pub board: &'b Board,
     pub now: Wall,
@@ -183,9 +184,10 @@ impl AlertSource for BoardView<'_> {
 }
 
 impl Board {
-    /// Records the arrival of a result that shows whether a target is up or down. `row` is the
-    /// result's agent-target pair, or `None` if the result is part of a backlog or its target is
-    /// unknown.
+    /// Records the arrival of a probe result that shows whether its target is up or down.
+    ///
+    /// `row` identifies the agent and target of the result. It is `None` if the result is part of a
+    /// backlog or its target is unknown.
     pub(super) fn record_usable_result(&mut self, row: Option<RowNo>, now: Wall) {
         let (_, mut shortest_interval) = self.last_usable_result;
         if let Some(row) = row {
@@ -232,8 +234,9 @@ impl Board {
         })
     }
 
-    /// Returns a subject's last announced condition. Returns `None` if the subject is muted, or if
-    /// no current results confirm the condition, as is the case right after a restart.
+    /// Returns the last announced condition of `what`, such as a target or an agent. Returns `None`
+    /// if `what` is muted, or if no current results confirm the condition, as is the case right
+    /// after a restart.
     fn fact(&self, what: SubjectIndex) -> Option<TimedCondition> {
         if what.target().is_some_and(|target| self.targets[target].muted.is_some()) {
             return None;
@@ -250,12 +253,12 @@ impl Board {
         }
     }
 
-    /// Returns an agent's last announced condition, or `None` if the agent is muted or no current
-    /// results confirm the condition.
+    /// Returns an agent's last announced condition, or `None` if the agent is muted or the
+    /// condition is unconfirmed.
     ///
-    /// Confirmation is needed only if the agent has targets that test its uplink. In that case,
-    /// `Fine` and `UplinkDown` are returned only after the agent has reported on one of those
-    /// targets. `UplinkDown` also requires at least one of them to be unmuted.
+    /// Only `Fine` and `UplinkDown` need confirmation, and only if the agent has anchors (targets
+    /// that test its uplink). Both conditions require the agent to have reported on at least one
+    /// anchor. `UplinkDown` also requires at least one anchor to be unmuted.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {

@@ -1,5 +1,5 @@
-//! Keeps the saved list of an agent's disconnections up to date, because reports derive site outages
-//! from it.
+//! Maintains the saved list of an agent's disconnections. Reports use this list to determine when
+//! the agent's location had an outage.
 
 use super::{Link, lock};
 use crate::manager::board::AWAY_AFTER;
@@ -7,8 +7,8 @@ use crate::manager::evaluate::site::{SIGNIFICANT, SiteContext};
 use crate::model::Wall;
 
 impl Link {
-    /// Returns the agent's disconnections as of `now`, from which the outages of its site are
-    /// derived.
+    /// Returns the agent's disconnections up to `now`. They are used to determine when the agent's
+    /// location had an outage.
     pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
         lock(&self.inner).state.site_context(now)
     }
@@ -39,9 +39,11 @@ impl Link {
         std::mem::take(&mut inner.has_unsaved_absence)
     }
 
-    /// Records the end of the current disconnection of an agent that was removed from the fleet.
-    /// The agent will never deliver the records that would show whether its site was working
-    /// meanwhile, so a long disconnection counts as a site outage.
+    /// Marks the agent's ongoing disconnection as ended, because the agent was removed from the
+    /// fleet.
+    ///
+    /// A long disconnection is counted as an outage of the agent's site, since the agent will never
+    /// deliver the records that could show otherwise.
     pub(super) fn close_absence(&self) {
         let now = self.manager.now();
         let mut inner = lock(&self.inner);

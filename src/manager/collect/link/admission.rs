@@ -13,7 +13,8 @@ impl Link {
         Some(keys)
     }
 
-    /// Ends the session if its key was removed from the key file.
+    /// Ends the current session if the key that authenticated it has been removed from the key
+    /// file.
     pub fn check_key(&self) {
         let used = lock(&self.inner).session.as_ref().and_then(|live| live.key);
         let Some(keys) = self.current_keys() else { return };
@@ -22,7 +23,7 @@ impl Link {
         }
     }
 
-    /// Refuses a connection while another process of the same agent is connected.
+    /// Refuses a connection if a different process is already connected as the same agent.
     pub fn check_instance(&self, theirs: &Hello) -> std::result::Result<(), Refusal> {
         let inner = lock(&self.inner);
         let Some(session) = &inner.session else { return Ok(()) };
@@ -48,11 +49,11 @@ impl Link {
         }
     }
 
-    /// Refuses an ID that another agent in the fleet already has, because one agent under two names
+    /// Fails if another agent in the fleet already has this ID, because one agent under two names
     /// would be counted twice.
     ///
-    /// ID changes are also rate-limited. Each new ID gets its own history, so an attacker with a
-    /// stolen key could otherwise create any number of them.
+    /// Also fails if the agent changes its ID too often. Each new ID gets its own history, so an
+    /// attacker with a stolen key could otherwise create any number of histories.
     pub(super) fn check_id(&self, id: Id, key: Option<&Key>) -> Result<()> {
         let other = self.manager.board().agent_name_by_id(id).cloned();
         if let Some(other) = other.filter(|other| *other != self.name) {

@@ -64,7 +64,8 @@ struct Inner {
     shown: board::LinkState,
     /// The configuration that the agent should have. The link is idle until this is set.
     wanted: Option<AgentConfig>,
-    /// The capabilities that the agent was assumed to have when `wanted` was built.
+    /// The capabilities that the agent was assumed to have when its configuration (`wanted`) was
+    /// built.
     capabilities: Capabilities,
     /// The capabilities that the agent listed in its latest `hello` message. Older agents list
     /// none.
@@ -79,9 +80,9 @@ struct Inner {
     /// Whether the agent was removed from the fleet. The link then ends once the agent has stopped
     /// probing, or after a short timeout.
     is_leaving: bool,
-    /// When to send the configuration next. It is normally sent only once per session, so that two
-    /// managers don't keep overwriting each other's configuration. A rejected configuration is sent
-    /// again, because the cause may have been temporary, such as a full disk.
+    /// When the agent's configuration is next due to be sent. It is normally sent only once per
+    /// session, so that two managers don't keep overwriting each other's configuration. A rejected
+    /// configuration is sent again, because the cause may have been temporary, such as a full disk.
     offer_at: Mono,
     outbox: VecDeque<Message>,
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
@@ -124,7 +125,8 @@ struct ActiveSession {
 pub struct Link {
     pub name: Name,
     pub contact: Contact,
-    /// The keys of the link, if it has any.
+    /// The file with the keys that authenticate this agent's connections, or `None` if no key is
+    /// used.
     pub key_file: Option<KeyFile>,
     manager: Arc<Shared>,
     inner: Mutex<Inner>,
@@ -194,7 +196,7 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells the agent to stop assuming that its internet connection is down.
+    /// Tells the agent to discard its guess that its own internet connection is down.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
         // Check again that the agent is connected and reports a network fault. An older release of
@@ -208,9 +210,9 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Marks the records of `epoch` up to `seq` as evaluated by the board (the live monitoring
-    /// state). Returns false if record `seq` was already marked, as happens when the agent resends
-    /// it.
+    /// Records that the records of `epoch` up to `seq` have been applied to the live monitoring
+    /// state (the `Board`). Returns `false` if record `seq` had already been applied, as happens
+    /// when the agent resends it.
     pub fn advance_board_cursor(&self, epoch: Epoch, seq: u64) -> bool {
         let cursors = &mut lock(&self.inner).board_cursors;
         if cursors.len() > BOARD_CURSORS_MAX {
@@ -231,7 +233,8 @@ impl Link {
         self.stopped.load(Ordering::SeqCst)
     }
 
-    /// Returns whether the link has stopped or is about to, in which case nothing more is stored.
+    /// Returns whether the link to the agent has stopped or is about to stop. If so, no more of the
+    /// agent's records are stored.
     pub fn is_leaving(&self) -> bool {
         self.is_stopped() || lock(&self.inner).is_leaving
     }
@@ -257,8 +260,8 @@ impl Link {
                     channel::dial(resolver, address, self.current_keys(), &mut key_index, &me)
                 }
                 Contact::DialsIn => {
-                    // After a deliberate restart of the session, the agent only counts as
-                    // disconnected if it fails to reconnect in time.
+                    // If the manager ended the last session deliberately (`renewed`), give the
+                    // agent `IDLE_TIMEOUT` to reconnect before reporting it as disconnected.
                     let until = if renewed { clock::mono().after(IDLE_TIMEOUT) } else { NEVER };
                     let arrived = self.wait_for(until, |inner| inner.arrived.take());
                     if arrived.is_none() && self.is_stopped() {
@@ -268,8 +271,8 @@ impl Link {
                 }
                 Contact::BuiltIn => self.manager.connect_embedded_agent(&self.name),
             };
-            // A changed key index shows that the agent was reachable, because `dial` only switches
-            // keys after the agent has refused one.
+            // The agent was reachable if the connection succeeded or if `key_index` changed,
+            // because `dial` moves on to another key only after the agent has refused one.
             let is_reached = channel.is_ok() || key_index != previous_key_index;
             let Err(ended) = channel.and_then(|channel| self.session(channel));
             if lock(&self.inner).renews {
@@ -281,16 +284,17 @@ impl Link {
                 self.manager.clear_failures(&format!("agent {}: ", self.name));
             }
             if was_connected || reported.is_empty() {
-                // Don't log this disconnect, because it is already reported as an event.
+                // Don't log a lost connection or the first failure to connect, because both are
+                // already reported as events.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // After the first failure, log further ones only if the agent was reachable. If it
-                // was reachable but no session was established, the key is usually wrong.
+                // After the first failure, log further ones only if the agent was reachable. A
+                // reachable agent that fails to establish a session usually has the wrong key.
                 self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
-            // If the agent is the side that connects, use the shortest reconnect delay, because the
-            // agent applies its own backoff. The delay then only guards against an agent that fails
-            // to back off.
+            // Use the shortest reconnect delay after a successful connection, or if the agent is
+            // the side that connects. Such an agent applies its own backoff, so the delay here is
+            // only a safeguard in case it doesn't.
             let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
             let until = clock::mono().after(backoff_delay(failures, clock::random()));
@@ -298,7 +302,8 @@ impl Link {
         }
     }
 
-    /// Waits until `poll` returns a value. Returns `None` at `until`, or when the link is stopped.
+    /// Waits until `poll` returns a value. Returns `None` if the deadline `until` passes or the
+    /// link is stopped first.
     fn wait_for<T>(&self, until: Mono, poll: impl Fn(&mut Inner) -> Option<T>) -> Option<T> {
         loop {
             let generation = self.notifier.generation();
@@ -430,8 +435,8 @@ impl Link {
         channel::shut_down(&writer.stream);
     }
 
-    /// Publishes the state of this connection for evaluation and display, unless another link has
-    /// replaced this one.
+    /// Publishes the state of this connection for evaluation and display. Does nothing if this link
+    /// has been stopped, for example because another link has replaced it.
     fn publish(&self) {
         if self.is_stopped() {
             return;
@@ -466,7 +471,7 @@ impl Link {
         lock(&self.inner).link_state()
     }
 
-    /// Writes the state to disk if it has changed.
+    /// Saves the agent's state file if the state has changed.
     pub fn save_if_changed(&self) -> Result<()> {
         let _one_at_a_time = lock(&self.saving);
         let mut inner = lock(&self.inner);

@@ -24,10 +24,11 @@ const SEPARATOR: &str = "/";
 /// What was removed from the fleet file.
 struct Removal {
     targets: Vec<FleetTarget>,
-    /// The selectors that match nothing in the current fleet file, but do match entries that were
-    /// removed earlier.
+    /// The user's selectors that match only entries that had already been removed from the fleet
+    /// file.
     earlier: Vec<String>,
-    /// The names of the agents, groups and receivers that were removed too.
+    /// The names of the agents, groups and alert receivers that were removed along with the
+    /// targets.
     others: Vec<Name>,
 }
 
@@ -74,10 +75,10 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     Ok(text)
 }
 
-/// Removes the entries that `selectors` match from `fleet`.
+/// Removes the entries that match `selectors` from `fleet`.
 ///
-/// `has_data` lists the selectors that match recorded data. Such a selector need not match anything
-/// in `fleet`, because its targets may already have been removed.
+/// `has_data` lists the selectors for which recorded data exists. Those may match nothing in
+/// `fleet` without causing an error, because their targets may have been removed earlier.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -97,9 +98,9 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // If a target is selected only through its group, send just the group. Sending the
-            // target's name would also make the manager forget the data recorded while it was in
-            // other groups.
+            // If a target is selected only through its group, put the group in the request but not
+            // the target's name. The name would make the manager also forget the data from when the
+            // target was in other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());
@@ -124,15 +125,17 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
     }
 }
 
-/// Handles a [`HAS_DATA`] request. Returns the selectors that match a removed target or a group
-/// with recorded history, one per line.
+/// Handles a [`HAS_DATA`] request. Returns those `selectors` that match recorded history, one per
+/// line. A selector qualifies if it matches a removed target, or a group that has ever had a
+/// target.
 pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
     matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));
     matching.join("\n")
 }
 
-/// Handles a [`FORGET`] request.
+/// Handles a [`FORGET`] request, which asks the running manager to hide the recorded data of
+/// removed targets.
 pub(in crate::manager::command) fn handle_forget(
     core: &Arc<Core>,
     words: &[&str],

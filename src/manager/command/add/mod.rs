@@ -32,7 +32,8 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_add::*;
 
-/// Maximum length, in bytes, of the original name that is saved in a renamed target's comment.
+/// Maximum length in bytes of a name that is saved as a target's comment. The name that the user
+/// typed is saved there if it has letters that a target name can't contain.
 const TYPED_NAME_BYTES_MAX: usize = 200;
 /// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
@@ -118,10 +119,10 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
     if outcome.invalid == 0 { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
 }
 
-/// Asks the running manager to reload the fleet file if it uses the one at `path`.
+/// If the running manager uses the fleet file at `path`, asks it to reload that file.
 ///
-/// Returns lines that tell the user whether the file's targets are being monitored, and which URL
-/// to request for each of the `heartbeats`.
+/// Returns a message that tells the user whether the file's targets are being monitored, and gives
+/// the check-in URL of each target in `heartbeats`.
 fn reload_if_in_use(args: &Args, path: &Path, heartbeats: &[Name]) -> Result<String> {
     if args::running_fleet_path(args).is_some_and(|used| used == absolute_path(path)) {
         let data = args::data_dir(args)?;
@@ -160,8 +161,9 @@ pub(super) fn heartbeat_urls(heartbeats: &[Name], ask: &AskManager) -> Result<St
 
 /// Parses targets that were typed on the command line or in the menu.
 ///
-/// If the first word has no colon, the words are taken as a single unquoted target, such as
-/// `nas 10.0.0.7 445`, that the shell has split. A host without a port becomes a ping target.
+/// If the first word has no colon, all the words are treated as one target that the shell has split
+/// because it was not quoted, such as `nas 10.0.0.7 445`. A host without a port becomes a ping
+/// target.
 pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let words = with_explicit_pings(words);
     let is_single_target = words.first().is_some_and(|first| !first.contains(':'));
@@ -244,7 +246,8 @@ fn fail_on_problems(mut problems: Vec<String>) -> Result<()> {
     Err(Error::new(problems.join("\n")))
 }
 
-/// Reads and decodes a list of at most [`FLEET_BYTES_MAX`] bytes.
+/// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
+/// [`FLEET_BYTES_MAX`] bytes.
 fn read_list(input: impl Read) -> Result<String> {
     let limit = FLEET_BYTES_MAX as u64;
     let mut bytes = Vec::new();
@@ -270,13 +273,13 @@ pub struct AddOutcome {
     skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     invalid: usize,
-    /// The sites (groups that have their own agents), to suggest as values for `--group`. Empty
-    /// unless a target was added that belongs to no site.
+    /// The sites (groups that have their own agents) to suggest as values for `--group`. Empty
+    /// unless one of the added targets belongs to no site.
     sites: Vec<Name>,
-    /// The group of the new targets, if it has no agent of its own.
+    /// The group that the new targets were added to, if no agents are assigned to that group.
     group_without_agent: Option<Name>,
-    /// A note for each new target whose name had letters that are not allowed in names. The note
-    /// shows the name as typed and the name that was used instead.
+    /// A note for each new target whose name had to be changed because it contained unsupported
+    /// letters. The note shows both the name as typed and the name that was used.
     renamed: Vec<String>,
     /// The names of the new heartbeat targets.
     heartbeats: Vec<Name>,
@@ -416,8 +419,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // A target outside any site (a group with its own agents) is probed by every agent, unless it
-    // is a heartbeat or only the manager probes it. If such a target was added, suggest `--group`.
+    // Suggest `--group` if a new target will be probed by every agent. That happens if it is not in
+    // a site (a group with its own agents), unless it is a heartbeat or only the manager probes it.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -426,8 +429,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     outcome
 }
 
-/// Returns whether `target`, if it has credentials, is left to the manager to probe even though the
-/// fleet has remote agents. This is the case if it has no group, or its group lists no agents.
+/// Returns whether only the manager will probe `target`, even though the fleet has remote agents.
+/// `target` is assumed to have credentials. Such a target is not sent to remote agents if it has no
+/// group, or if its group lists no agents.
 fn is_left_to_manager(fleet: &Fleet, target: &FleetTarget) -> bool {
     let group = fleet.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
     fleet.agents.iter().any(|agent| !agent.is_built_in())
@@ -444,8 +448,8 @@ fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) 
     }
 }
 
-/// Returns the index key for an address. The key includes the group, because different sites often
-/// use the same private addresses.
+/// Returns the key under which an address is looked up. The key includes the group, because
+/// different locations often use the same private addresses.
 fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
     let address = address.to_string().to_lowercase();
     match group {
@@ -463,10 +467,12 @@ fn look_up<'a>(
     index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position])
 }
 
-/// Builds the target for one entry of the input, or returns `None` if the fleet already has it.
+/// Builds the target for one entry of the input, or returns `None` if the fleet already has that
+/// target.
 ///
-/// Duplicates are detected by name if the entry is a heartbeat check or a target typed on the
-/// command line, and by address otherwise. For a URL, the HTTP request is compared too.
+/// An existing target is a duplicate if it has the same address and group. For a heartbeat check or
+/// a target typed on the command line, it must have the same name and address instead. For a URL,
+/// the HTTP request is compared too.
 fn new_target(
     row: &Service,
     fleet: &Fleet,
@@ -525,8 +531,8 @@ fn new_target(
     Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::at(name, address) }))
 }
 
-/// Returns the first of the `candidates` that no target uses. If all are taken, returns the first
-/// one with a number appended. `next_numbers` remembers the next number to try for each name.
+/// Returns the first name in `candidates` that no target has. If all are taken, returns the first
+/// candidate with a number appended. `next_numbers` holds the next number to try for each name.
 fn unused_name(
     candidates: Vec<String>,
     index: &TargetIndex,

@@ -64,7 +64,8 @@ fn name_after(address: &TargetAddress) -> String {
     if name.starts_with('-') { format!("ip6{name}") } else { name }
 }
 
-/// Returns whether `text` has letters that a name can't represent, such as Cyrillic or Chinese ones.
+/// Returns whether `text` has letters that can't be transliterated for use in a name, such as
+/// Cyrillic or Chinese characters.
 pub(super) fn loses_letters(text: &str) -> bool {
     text.chars().any(|letter| letter.is_alphanumeric() && transliterate(letter).is_none())
 }

@@ -55,8 +55,8 @@ pub struct Audit {
     /// last.
     pub agents: Vec<AgentAudit>,
     pub damage: Vec<DamagedLines>,
-    /// The paths of missing or damaged `Runs` files. Such a file lists an agent's runs and the last
-    /// record of each. Without that list, lost history files can't be detected.
+    /// The paths of run logs that are missing or damaged. A run log lists an agent's runs and the
+    /// last record of each. Without it, the audit can't detect lost history files.
     pub unlisted: Vec<PathBuf>,
 }
 
@@ -87,8 +87,8 @@ pub struct EpochAudit {
 
 /// Audits every history in the data directory.
 pub fn run(data: &Path) -> Result<Audit> {
-    // Load the agents' states before scanning their histories. In the opposite order, a record that
-    // arrives between the two steps would be reported as not yet fetched.
+    // Load the agents' state files before scanning their histories. Otherwise, a record that
+    // arrives between the two steps would be wrongly reported as not yet fetched.
     let mut states = Vec::new();
     for name in agent_state::names(data)? {
         let state = AgentState::load(data, &name)?;
@@ -122,9 +122,9 @@ fn audit_agent(
     announced: &[EpochRange],
     audit: &mut Audit,
 ) -> Result<()> {
-    // Read the list of runs both before and after the scan, so that records that a running manager
-    // appends or deletes meanwhile aren't reported as lost. The first copy shows where each run
-    // ends, and the second shows which records were deleted.
+    // Read the list of agent runs both before and after the scan. A running manager may append or
+    // delete records during the scan, and those must not be reported as lost. The first read shows
+    // where each run ends, and the second shows which records were deleted.
     let list_path = run_log::path(data, id);
     let (runs_before, has_list) = Runs::read(&list_path)?;
     let mut scans = scan_history(&agent_state::history_dir(data, id))?;
@@ -133,8 +133,8 @@ fn audit_agent(
         audit.unlisted.push(list_path);
     }
 
-    // Add an empty scan for each epoch that should have files but has none. Skip epochs that were
-    // deleted during the scan, because they weren't lost.
+    // Add an empty scan for each epoch that should have files but has none, so that its records are
+    // reported as missing. Skip epochs that were deliberately deleted while the scan was running.
     let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
     let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.contains(run.run));
     let listed = listed.map(|run| (run.run, run.order));
@@ -178,8 +178,8 @@ struct EpochScan {
     order: u64,
     /// The sequence number just before the first record in the oldest file.
     before: u64,
-    /// The totals for all of this epoch's records before the oldest file, as stored in that file's
-    /// header. `None` if the header can't be read.
+    /// The record counts from the header of this epoch's oldest file. They cover all of the epoch's
+    /// records that precede that file. `None` if the header can't be read.
     base: Option<Totals>,
     totals: Totals,
     missing: u64,
@@ -206,12 +206,14 @@ impl EpochScan {
         Ok(scan)
     }
 
-    /// Compares this epoch's records on disk with its saved metadata (`run`), and with the last
-    /// sequence number that the agent has reported (`announced`). `has_list` says whether the file
-    /// that lists the agent's epochs exists.
+    /// Audits the stored records of one epoch (a run of the agent process).
+    ///
+    /// The records are checked against the epoch's saved metadata (`run`) and the last sequence
+    /// number that the agent has reported (`announced`). `has_list` is `true` if the file that
+    /// lists the agent's epochs exists.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
-        // Without a saved list of epochs, assume that the retention policy deleted all records
-        // before the oldest file.
+        // If the file that lists the agent's epochs is missing, assume that any records before the
+        // oldest segment file were deleted by the retention policy rather than lost.
         let deleted = match self.base {
             Some(totals) if !has_list || self.before < run.deleted.last => {
                 Mark { last: self.before, totals }
@@ -222,8 +224,8 @@ impl EpochScan {
         totals += self.totals;
 
         let last_read = self.walked.next - 1;
-        // Count acknowledged records that aren't on disk as missing. They can't be expected to
-        // arrive again, because the agent may have deleted its copies.
+        // Count records as missing if the manager acknowledged them but no longer has them on disk.
+        // The agent may have deleted its copies, so it can't be expected to resend them.
         let last = last_read.max(run.end.last);
         let missing_at_start = self.before.saturating_sub(deleted.last);
         let missing_at_end = last - last_read;
@@ -239,7 +241,8 @@ impl EpochScan {
     }
 }
 
-/// A column of the output: its JSON key, and a function that returns one epoch's contribution.
+/// A column of the audit's output: its JSON key, and a function that returns the column's value for
+/// one epoch (one run of an agent).
 type Count = (&'static str, fn(&EpochAudit) -> u64);
 const COUNTS: [Count; 7] = [
     ("runs", |_| 1),
@@ -252,7 +255,7 @@ const COUNTS: [Count; 7] = [
 ];
 
 impl AgentAudit {
-    /// Sums each of [`COUNTS`] over the agent's epochs.
+    /// Returns the total of each counter in [`COUNTS`] over all of the agent's runs.
     fn counts(&self) -> [u64; 7] {
         COUNTS.map(|(_, count)| self.epochs.iter().map(count).fold(0, u64::saturating_add))
     }

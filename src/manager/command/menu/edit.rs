@@ -19,7 +19,8 @@ use crate::model::Name;
 use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
 use crate::model::config::{Entry, Fleet, FleetTarget, settings, with_setting};
 
-/// Rows per page and maximum cell width, chosen so that a page fits an 80x24 terminal.
+/// The number of rows per page. This and the maximum cell width below are chosen so that a page
+/// fits an 80x24 terminal.
 const PAGE_ROWS: usize = 18;
 const CELL_COLUMNS: usize = 23;
 
@@ -80,7 +81,7 @@ struct Editor {
     /// The list as it was last displayed.
     items: Vec<Item>,
     page: usize,
-    /// The item whose settings are displayed instead of the list.
+    /// The item whose settings are being displayed, or `None` while the list of items is displayed.
     selected: Option<Item>,
     /// The question that the next line of input answers.
     pending: Option<FollowUp>,
@@ -106,9 +107,9 @@ enum FollowUp {
 enum EditOutcome {
     /// The user cancelled the question or left the current view.
     Back,
-    /// The fleet file is unchanged.
+    /// The fleet file was not changed. Holds the question to ask next, if any.
     Unchanged(Option<FollowUp>),
-    /// The fleet file was saved.
+    /// The fleet file was changed and saved. Contains the next question for the user, if any.
     Saved(Option<FollowUp>),
     /// The command produced text to print.
     Output(String),
@@ -233,7 +234,8 @@ impl Menu<'_> {
         })
     }
 
-    /// Adds a mail receiver to the fleet file, or asks for its password if that is still missing.
+    /// Adds a mail receiver to the fleet file. If the receiver needs a password and `password` is
+    /// `None`, returns a prompt for the password instead.
     fn add_mail_receiver(
         &self,
         editor: &mut Editor,
@@ -408,8 +410,8 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
-    // These settings can be shown in the address column. An item has a value for at most one of
-    // them.
+    // Collect the values of the settings that can fill the table's address column. An item has at
+    // most one of these settings.
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
@@ -505,7 +507,8 @@ fn with_effective_settings(fleet: &Fleet) -> Fleet {
     effective
 }
 
-/// Returns an item's settings. If `update` (a key and a value) is given, it is applied first.
+/// Returns the settings of `item`, after applying `update` (a key and its new value) if one is
+/// given.
 fn item_settings(
     fleet: &mut Fleet,
     item: &Item,
@@ -553,7 +556,7 @@ fn entry_settings<T: Entry>(
     Ok(rows)
 }
 
-/// Removes a target, an agent, an alert or a window, along with any references to it.
+/// Removes a target, agent, alert receiver or maintenance window, along with any references to it.
 fn remove_item(fleet: &mut Fleet, item: &Item) -> Result<()> {
     // Check that the item still exists, because another process may have removed it.
     item_settings(fleet, item, None)?;

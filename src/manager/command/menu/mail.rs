@@ -56,8 +56,8 @@ impl NewMailReceiver {
         let first_recipient = to.first().ok_or_else(|| Error::new(USAGE))?;
 
         let (_, login) = Credentials::take_from(url);
-        // Use the login name as the sender if it is an address, because mail providers only let an
-        // account send from its own address.
+        // Use the login name as the sender if it is an e-mail address, because mail providers only
+        // let an account send from its own address.
         let account = login.as_ref().and_then(|login| login.user.expose().parse().ok());
         let from = account.unwrap_or_else(|| first_recipient.clone());
         let server = remove_password(url).parse()?;

@@ -9,11 +9,11 @@ use crate::model::maintenance::{Maintenance, Pattern, Weekly};
 const USAGE: &str = "expected maintenance NAME Sun 02:00-04:00, or maintenance NAME \
      2026-12-01T22:00 2026-12-01T23:30; add the word exclude to leave the time out of reports";
 
-/// Adds a window for the targets that `pattern` selects. `words` holds either a weekly schedule or
-/// a start and an end, optionally followed by the word `exclude`.
+/// Adds a maintenance window for the targets that `pattern` selects. `words` holds either a weekly
+/// schedule or a start and an end time, optionally followed by the word `exclude`.
 ///
-/// The times are in the zone of the targets' group or of the fleet. That zone is stored in the
-/// window, so that the window doesn't move if the fleet's zone changes later.
+/// The times are in the time zone of the targets' group, or else of the fleet. That zone is stored
+/// in the window, so that the window doesn't move if the fleet's zone changes later.
 pub(super) fn add_window(fleet: &mut Fleet, pattern: &str, words: &[&str]) -> Result<()> {
     let targets: Vec<Pattern> = vec![pattern.parse()?];
     let (words, exclude) = match words {

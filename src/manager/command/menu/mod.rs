@@ -93,8 +93,8 @@ impl Menu<'_> {
         console.print_lines(summary.lines().chain(MAIN))
     }
 
-    /// Warns that monitoring stops when the user leaves the menu, unless the manager runs in
-    /// another process.
+    /// Tells the user that monitoring has stopped, and how to resume it. Prints nothing if the
+    /// manager runs in another process.
     fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(path) = self.core.and_then(|core| core.fleet_path()) else { return Ok(()) };
         console.print_line(&format!(
@@ -118,7 +118,8 @@ impl Menu<'_> {
         loaded.or_else(|error| console.print_error(&error))
     }
 
-    /// Prints the URLs of the heartbeats among `targets`. Returns whether there are any.
+    /// Prints the check-in URL of each heartbeat check in `targets`. Returns whether `targets`
+    /// contains any heartbeat checks.
     fn print_heartbeat_urls<'t>(
         &self,
         console: &mut Console<'_>,
@@ -239,9 +240,9 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
     Ok((path, target.to_string()))
 }
 
-/// Adds the targets or the agent that a line of input describes. Targets use the syntax of the
-/// `add` command, and an agent is written as `agent NAME HOST:PORT`. Returns hints for the user,
-/// such as that a new target will only be pinged.
+/// Parses a line of user input and adds the targets or the agent that it describes. Targets use the
+/// syntax of the `add` command, and an agent is written as `agent NAME HOST:PORT`. Returns hints
+/// for the user, for example that a new target will only be pinged.
 fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
     if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
         let contact = Contact::Dial(address.parse()?);

@@ -17,8 +17,8 @@ use crate::model::{CheckKind, FailureKind, Name, Trust, Wall};
 const NAMED_MAX: usize = 2;
 
 words! {
-    /// The visual category of a state, ordered from worst to best. The names are the CSS classes
-    /// that set its colour and shape on the status page.
+    /// The display category of a target's state, ordered from worst to best. Each variant's string
+    /// is the CSS class that sets its colour and shape on the status page.
     pub enum StateClass {
         Down = "down",
         /// The target is failing while one of its dependencies is down, or it has no recent
@@ -122,8 +122,8 @@ impl<'s> LocationMatrix<'s> {
         LocationMatrix { locations: places, rows: lines }
     }
 
-    /// Reduces the matrix to at most `max_columns`. The locations that differ most from the rest
-    /// keep their own column, and the others are merged into one.
+    /// Reduces the matrix to at most `max_columns` columns. The locations whose results differ most
+    /// from the rest keep their own columns, and the others are merged into one.
     pub fn narrowed(mut self, max_columns: usize) -> LocationMatrix<'s> {
         if self.locations.len() <= max_columns {
             return self;
@@ -154,8 +154,8 @@ impl<'s> LocationMatrix<'s> {
         self
     }
 
-    /// Returns the column indices, most unusual column first. A column is unusual if few other
-    /// columns have the same states.
+    /// Returns the column indices, sorted by how many columns show the same states for all targets.
+    /// The columns with the rarest combination of states come first.
     fn columns_by_rarity(&self) -> Vec<usize> {
         let mut columns: Vec<usize> = (0..self.locations.len()).collect();
         let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
@@ -232,8 +232,9 @@ pub(crate) fn failure_label_for<'a>(kind: &CheckKind, why: FailureKind, text: &'
     }
 }
 
-/// Returns a short label for a failure: the HTTP status if its text reports one, and otherwise its
-/// kind. The label contains no other part of the text, so it may appear on a public page.
+/// Returns a short label for a failure: the HTTP status code if `text` reports one, and the failure
+/// kind otherwise. Nothing else is taken from `text`, so the label is safe to show on a public
+/// page.
 fn short_reason(why: FailureKind, text: &str) -> &str {
     // Strip the prefix that older agents put before the HTTP status, as in
     // `HOST:PORT returned 502 Bad Gateway`.

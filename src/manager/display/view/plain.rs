@@ -11,8 +11,8 @@ use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 use crate::model::config::Fleet;
 
-/// Maximum number of agents named in the note about "guessing" agents. These have no routers to
-/// ping, so they can only guess whether their own network works.
+/// Maximum number of agents to name in the note about agents that have no routers to ping, and so
+/// can only guess whether their own network works.
 const GUESSING_NAMES_MAX: usize = 3;
 
 /// Formats the complete output of `status`. The snapshot must contain the per-agent status of every
@@ -40,8 +40,8 @@ pub fn tables(
     join_tables(&tables, width)
 }
 
-/// Formats the short output of `status`: a line for each site, followed by the agents, receivers,
-/// exports and targets that need attention.
+/// Formats the short output of `status`: a line for each agent location, followed by the agents,
+/// receivers, exports and targets that need attention.
 pub(crate) fn short_tables(
     snapshot: &Snapshot,
     fleet: &Fleet,

@@ -16,7 +16,8 @@ use crate::model::config::Fleet;
 /// not a valid name, so it can't clash with a real site.
 const OTHERS: &str = "(others)";
 
-/// Counts of a site's targets and agents, by condition.
+/// The number of targets and agents in each state at one site. A site is a group, or an agent that
+/// is in no group.
 #[derive(Default)]
 struct Site {
     up: u64,
@@ -60,7 +61,8 @@ impl Site {
     }
 }
 
-/// Formats the table of sites, with the healthy ones first and then by name.
+/// Formats the table of sites, sorted by name with the healthy sites first. A site is a group, or
+/// an agent that is in no group.
 pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
     let mut sites: HashMap<String, Site> = HashMap::new();
     for agent in &snapshot.agents {
@@ -90,8 +92,8 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
     following_table(["SITE", "TARGETS", "AGENTS"], rows)
 }
 
-/// Returns the names of the agent's sites. Each of its groups is a site, and an agent without a
-/// group is a site of its own.
+/// Returns the names of the sites that the agent belongs to. Each of the agent's groups counts as a
+/// site. An agent that is in no group is its own site, named after the agent.
 fn sites_of_agent(fleet: &Fleet, agent: &Name) -> Vec<Name> {
     let groups = fleet.groups_of(agent);
     if groups.is_empty() { vec![agent.clone()] } else { groups }

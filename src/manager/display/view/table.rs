@@ -14,7 +14,8 @@ const GAP: usize = 2;
 const LOCATION_WIDTH: usize = 9;
 /// Minimum width reserved for the notes at the end of a line.
 const NOTES_RESERVED: usize = 12;
-/// A target's notes are shown only if more than this many terminal columns are free.
+/// The width, in terminal columns, that the remaining space must exceed for a target's notes to be
+/// shown.
 const NOTE_MIN: usize = 3;
 /// The address, latency and agent columns are shown only if the terminal is at least this many
 /// characters wide.
@@ -22,7 +23,8 @@ const WIDE: usize = 100;
 /// Minimum terminal width for the statistics columns.
 const STATISTICS_MIN: usize = 140;
 
-/// Builds the header line and one line per target, with as many location columns as fit.
+/// Builds the table's header line and one line per target. Each agent location gets its own column,
+/// as far as the terminal's width allows.
 pub(super) fn lines(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
@@ -100,12 +102,13 @@ fn add_location_columns(
     targets: &[TargetStatus<'_>],
     columns: usize,
 ) {
-    // Add one gap to the available width, because the last column doesn't need one.
+    // Each column is counted with a trailing `GAP` below, but the last column doesn't need one. Add
+    // one `GAP` to the available width to compensate.
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-    // Showing two location columns takes priority over leaving room for the notes. With two
-    // columns, one shows the location that differs most, and the other combines the rest.
+    // Show two location columns if they fit, even if that leaves no room for the notes. One of the
+    // two shows the location that differs most, and the other combines the rest.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
 
     let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);

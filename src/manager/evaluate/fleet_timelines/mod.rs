@@ -113,8 +113,8 @@ impl FleetTimelines {
         evaluated
     }
 
-    /// Re-evaluates an agent's uplink. If it has changed, marks as dirty every target that has
-    /// failed for this agent.
+    /// Recomputes the outages of an agent's uplink. If they have changed, every target that this
+    /// agent has seen down is queued for re-evaluation.
     fn update_uplink(&mut self, plan: &FleetLayout, agent: AgentNo) {
         let outages = self.uplink_outages(plan, agent);
         if outages == self.uplinks[agent] {
@@ -173,9 +173,10 @@ impl FleetTimelines {
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
     }
 
-    /// Recomputes which failures in `row` are suppressed by an outage of the agent's uplink or of
-    /// one of the target's dependencies (`parents`). Returns when to recompute this even if no new
-    /// results arrive.
+    /// Recomputes which failures of the agent-target pair `row` are suppressed, because the agent's
+    /// uplink or one of the target's dependencies (`parents`) was down.
+    ///
+    /// Returns the time, if any, at which this must be called again even if no new results arrive.
     fn suppress(
         &mut self,
         row: RowNo,

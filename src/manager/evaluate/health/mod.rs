@@ -1,9 +1,9 @@
 //! Debounces one agent's results for a target into a state: up, slow or down.
 //!
-//! A state holds until enough consecutive results contradict it. It takes `down_after` failures to
-//! go down, and `up_after` results to recover or to switch between up and slow. If there is no
-//! state yet, one success is enough. Results from before the start or end of an outage don't count
-//! towards the next change.
+//! The state changes only when enough consecutive results contradict it. It takes `down_after`
+//! failures to go down, and `up_after` results to recover or to switch between up and slow. If
+//! there is no state yet, one success is enough. The count of consecutive results restarts whenever
+//! an outage begins or ends.
 
 use std::collections::VecDeque;
 
@@ -16,13 +16,13 @@ words! {
     /// The state of a target, overall or as one agent sees it. The variants are in display order.
     pub enum State {
         Down = "down",
-        /// Probes fail, but one of the target's dependencies is down too.
+        /// Probes fail, but a target that this one depends on is also down.
         Unreachable = "unreachable",
         /// Probes succeed, but latency or packet loss exceeds its threshold.
         Slow = "slow",
-        /// The last result is too old.
+        /// The latest result is too old to show the target's current state.
         Stale = "stale",
-        /// No result yet, or too few failures to decide.
+        /// There is no result yet, or there have been too few failures to declare the target down.
         Unknown = "unknown",
         Up = "up",
     }
@@ -53,18 +53,20 @@ impl State {
 pub struct Streak {
     /// The latency in microseconds, or `None` for failures.
     pub answered_us: Option<u64>,
-    /// What the probes reveal about packet loss, if anything.
+    /// The measurement from which packet loss is estimated, or `None` if these probes don't provide
+    /// one.
     pub packets: Option<Packets>,
     /// The number of results, at least 1.
     pub count: u32,
-    /// The start time of the first probe.
+    /// The start time of the first probe in this series of identical results.
     pub since: Wall,
 }
 
 /// The debounced state of a target as one agent sees it, and the recent results that may change it.
 #[derive(Debug, Clone, Default)]
 pub struct Health {
-    /// The current state (up, slow or down) and its start, or `None` if there are too few results.
+    /// The current state (up, slow or down) and when it began, or `None` if there are too few
+    /// results to tell.
     pub decided: Option<(State, Wall)>,
     /// The recent results that can still contribute to a state change, oldest first.
     recent: VecDeque<(State, Wall)>,

@@ -61,10 +61,11 @@ pub struct FleetLayout {
     pub agents: Vec<AgentNo>,
     pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
-    /// For each agent, the rows of its current anchors (the targets used to test its uplink).
+    /// For each agent, the agent-target pair indices of its current anchors, which are the targets
+    /// used to test its uplink.
     pub anchors: Vec<Vec<RowNo>>,
-    /// The history of `anchors`. For each agent, lists the periods in which it had anchors (targets
-    /// used to test its uplink), each with the rows of those anchors.
+    /// The history of each agent's anchors (the targets used to test its uplink). Each entry is a
+    /// period and the agent-target pairs that served as anchors during it.
     pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
     /// The targets in topological order: each comes after those that it depends on.
     pub order: Vec<TargetNo>,
@@ -118,9 +119,9 @@ impl FleetLayout {
         plan
     }
 
-    /// Adds a row (one agent's view of a target) for `target`. A target's rows must be added
-    /// consecutively. If the target is new, it is added with the group and host that it had at time
-    /// `at`.
+    /// Adds a row (an agent-target pair) for `target`. All rows of one target must be added
+    /// consecutively. The first row also adds the target itself, with the group and host that it
+    /// had at time `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.label) {
@@ -170,8 +171,8 @@ impl FleetLayout {
             self.add_dependency(target, parent, span);
         }
         for (target, parent, span) in former {
-            // Skip a dependency that no longer applies if it would form a cycle with those added so
-            // far.
+            // Add a former dependency only if it doesn't form a cycle with the dependencies added
+            // so far.
             if !self.depends_on(parent, target) {
                 self.add_dependency(target, parent, span);
             }
@@ -223,7 +224,7 @@ impl FleetLayout {
     }
 }
 
-/// Orders the targets so that each comes after its parents.
+/// Orders the targets so that each comes after the targets that it depends on.
 ///
 /// The graph must be acyclic, which fleet file validation guarantees.
 fn topological_order(targets: &[TargetLayout]) -> Vec<TargetNo> {

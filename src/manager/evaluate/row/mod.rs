@@ -35,8 +35,8 @@ const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 /// The information that an agent's record carries about one target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowRecord {
-    /// A probe result. `answered_us` is the latency, or `None` if the probe failed. `packets` is
-    /// what the probe reveals about packet loss.
+    /// A probe result. `answered_us` is the latency in microseconds, or `None` if the probe failed.
+    /// `packets` is the measurement from which packet loss is estimated, if the probe provides one.
     Result { answered_us: Option<u64>, packets: Option<Packets> },
     /// The agent could not determine whether the target is up.
     Unknown,
@@ -58,27 +58,27 @@ pub struct RowTimeline {
     health: Health,
     /// The start time of the latest probe.
     pub last: Option<Wall>,
-    /// The state changes, including the last one before the start of `window`. The list is shared
-    /// copy-on-write with the [`Timeline`]s built from it.
+    /// The state changes in the period that the timeline covers, plus the last change before that
+    /// period. The list is shared copy-on-write with the [`Timeline`]s built from it.
     changes: Arc<Vec<StateChange>>,
     /// When the current period of scheduled probing began, or `None` if probing is not scheduled.
     scheduled_from: Option<Wall>,
-    /// The past periods in which probing was scheduled, clipped to the period that the timeline
-    /// covers.
+    /// The past periods in which the agent was scheduled to probe the target, clipped to the time
+    /// range of this timeline.
     scheduled: Vec<Span>,
     /// A dirty flag, which is set on every change and cleared once the timeline has been evaluated.
     pub changed: bool,
 }
 
-/// Returns how long a target that is probed every `interval` can go without a result before it is
-/// stale.
+/// Returns how long a target that is probed every `interval` may go without a new result before its
+/// state is considered out of date (stale).
 pub fn stale_after(interval: Duration) -> Duration {
     (interval * STALE_INTERVALS).max(STALE_MIN)
 }
 
 impl RowTimeline {
-    /// Creates an empty timeline. Probing is scheduled starting at `from`, or not at all if `from`
-    /// is `None`.
+    /// Creates an empty timeline. `from` is the time from which the target is expected to be
+    /// probed, or `None` if no probes are expected yet.
     pub fn new(window: Span, rules: Versioned<Rules>, from: Option<Wall>) -> RowTimeline {
         RowTimeline {
             window,
@@ -107,9 +107,9 @@ impl RowTimeline {
         self.open_schedule(streak.since);
         let is_success = streak.answered_us.is_some();
         if self.last.is_some_and(|last| at < last) {
-            // The clock was set back, so rewind the timeline. If the result predates the whole
-            // timeline, ignore it instead, so that one wildly wrong timestamp can't erase
-            // everything.
+            // The result is older than the previous one, so the clock was set back. Rewind the
+            // timeline to `at`, unless `at` is before the timeline's start. In that case, ignore
+            // the result, so that one wildly wrong timestamp can't erase the whole timeline.
             if at < self.window.from {
                 return;
             }
@@ -139,9 +139,11 @@ impl RowTimeline {
         self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
     }
 
-    /// Discards the state changes after `at`, because the clock was set back. `is_success` is the
-    /// outcome of the probe that started at `at`. If that outcome agrees with the last remaining
-    /// state, the state is kept. Otherwise, the state must be determined afresh.
+    /// Discards the state changes after `at`, because the clock was set back.
+    ///
+    /// `is_success` is the outcome of the probe that started at `at`. The last remaining state is
+    /// kept if it agrees with that outcome. Otherwise, the state is determined again from new
+    /// results.
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);
@@ -152,7 +154,8 @@ impl RowTimeline {
         self.changed = true;
     }
 
-    /// Records an inconclusive probe. Earlier results no longer count towards a state change.
+    /// Records a probe that could not determine whether the target is up. The state becomes
+    /// unknown, and only later results are used to decide the next state.
     pub fn record_unknown(&mut self, at: Wall) {
         self.mark_stale_if_overdue(at);
         self.health = Health::default();
@@ -203,7 +206,8 @@ impl RowTimeline {
         self.changed = true;
     }
 
-    /// Ends the current period of scheduled probing, if there is one.
+    /// If the agent is currently scheduled to probe the target, records that this period ends at
+    /// `end`.
     fn close_schedule(&mut self, end: Wall) {
         if let Some(from) = self.scheduled_from.take() {
             let from = from.max(self.window.from);
@@ -214,16 +218,16 @@ impl RowTimeline {
         }
     }
 
-    /// Marks the timeline as stale from `at`, or from one interval after the last result if that is
-    /// earlier.
+    /// Marks the timeline as stale (without current results). The stale period starts at `at` or
+    /// one probe interval after the last result, whichever is earlier.
     pub fn mark_stale(&mut self, at: Wall) {
         if let Some(last) = self.last {
             self.push_change(last.after(self.interval).min(at), State::Stale);
         }
     }
 
-    /// Marks the time between the last result and `at` as stale if the next result is overdue by
-    /// then.
+    /// Marks the timeline as stale if the next result is overdue at time `at`. The stale period
+    /// starts one probe interval after the last result.
     pub fn mark_stale_if_overdue(&mut self, at: Wall) {
         if self.is_overdue(at) {
             self.mark_stale(at);
@@ -312,20 +316,21 @@ impl RowTimeline {
         self.changed = true;
     }
 
-    /// Returns the time until which the last result is current, which is when the next one is due.
+    /// Returns when the latest result expires, which is when the next probe is due.
     pub fn valid_until(&self) -> Wall {
         let last = self.last.max(self.scheduled_from).unwrap_or_default();
         last.after(self.interval)
     }
 
-    /// Returns the finished timeline. If probing is still scheduled, it is assumed to continue
-    /// until the timeline ends.
+    /// Returns the finished timeline. If the target is still scheduled to be probed, that period is
+    /// extended to the end of the timeline's window.
     pub fn finish(mut self) -> Timeline {
         self.close_schedule(self.window.until);
         Timeline { changes: self.changes, scheduled: self.scheduled }
     }
 
-    /// Changes the state to `state` from the time `from` onwards, except in stale periods.
+    /// Retroactively sets the state to `state` from the time `from` onwards. Periods without
+    /// results (`State::Stale`) are left unchanged.
     fn backdate(&mut self, from: Wall, state: State) {
         let first = self.changes.partition_point(|(at, _)| *at < from);
         let later = Arc::make_mut(&mut self.changes).split_off(first);
@@ -367,7 +372,8 @@ impl RowTimeline {
     }
 }
 
-/// Cuts off `spans` at `at`, in case the clock was set back. Open-ended spans stay open.
+/// Removes the parts of `spans` that lie after `at`, as is needed after the clock was set back. An
+/// open-ended span that starts at or before `at` stays open.
 fn truncate_spans(spans: &mut Vec<Span>, at: Wall) {
     spans.retain(|span| span.from <= at);
     for span in spans {

@@ -30,18 +30,19 @@ pub(crate) use records::SiteRecords;
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
-/// How long a disconnection or a pause in probing must last to count as an outage without further
-/// evidence. In addition, an outage shorter than this is merged with any outage that directly
-/// precedes or follows it.
+/// The minimum duration for which a disconnection or a pause in probing counts as an outage without
+/// further evidence. An outage shorter than this is also merged into an adjacent outage, if there
+/// is one.
 pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
 /// The time limit for an ordinary restart of an agent. If the agent is stopped for this long or
 /// longer, that counts as an outage.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
 
 words! {
-    /// The cause of a site's outage. Where outages overlap, earlier variants take precedence.
+    /// The cause of an outage at an agent's site. If outages overlap, the cause that is listed
+    /// first here takes precedence.
     pub enum SiteCause {
-        /// The agent's host was off or rebooted.
+        /// The agent's host was powered off or rebooting.
         Host = "host",
         /// The host was running, but the agent was not.
         Agent = "agent",
@@ -51,7 +52,7 @@ words! {
     }
 }
 
-/// A period in which a site was down.
+/// A period in which a site (an agent's location) was down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SiteOutage {
     pub from: Wall,
@@ -73,7 +74,7 @@ impl SiteOutage {
         Span { from: self.from, until: self.until }
     }
 
-    /// Returns the part of the outage that lies within `span`.
+    /// Returns the part of the outage that lies within `span`, or `None` if they don't overlap.
     pub fn within(&self, span: Span) -> Option<SiteOutage> {
         let Span { from, until } = self.span().overlap(span)?;
         Some(SiteOutage { from, until, ..*self })
@@ -116,7 +117,7 @@ pub(crate) struct Absence {
     /// The period of the disconnection. It ends at the reconnection, or at [`ONGOING`] if there has
     /// been none.
     pub span: Span,
-    /// Whether the agent was connected before this period. If not, the period begins when the
+    /// Whether this period began with the loss of a connection. If `false`, it began when the
     /// manager started.
     pub follows_contact: bool,
     /// Whether the disconnection is blamed on the site for lack of another explanation. This is the
@@ -130,10 +131,10 @@ pub(crate) struct Absence {
 pub(crate) struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
-    /// The time at which this context was created, if the agent was connected then. Otherwise
-    /// `None`.
+    /// The current time (as of this struct's creation) if the agent is connected, or `None` if it
+    /// is disconnected.
     pub connected_at: Option<Wall>,
-    /// The periods in which the agent had anchors: targets that test its uplink.
+    /// The periods in which the agent had anchors (targets used to test its uplink).
     pub anchored: Vec<Span>,
     /// The periods in which all targets that test the agent's uplink were down.
     pub anchors_down: Vec<Span>,
@@ -149,8 +150,8 @@ impl SiteContext {
     }
 }
 
-/// The availability of a site over time. At any time that neither `running` nor `outages` covers,
-/// the site's state is unknown.
+/// The availability of a site (an agent's location) over time. The site's state is unknown outside
+/// the periods in `running` and `outages`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SiteTimeline {
     /// The periods in which the agent is known to have run, sorted and disjoint.
@@ -165,8 +166,8 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // Discard an outage that the agent merely inferred if, at the time, it had anchors (targets
-        // that test its uplink). Anchors are better evidence than an inference.
+        // Discard outages that the agent only inferred from unresponsive hosts, if it had anchors
+        // (targets that test its uplink) at the time. The anchors' results are more reliable.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
@@ -249,7 +250,7 @@ fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
     resolved
 }
 
-/// Joins consecutive outages that have the same cause, and that overlap or touch.
+/// Merges consecutive outages that overlap or touch, if they have the same cause.
 fn merge_same_cause(outages: &mut Vec<SiteOutage>) {
     outages.dedup_by(|next, previous| {
         let is_joined = next.cause == previous.cause && next.from <= previous.until;

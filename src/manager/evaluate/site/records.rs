@@ -1,8 +1,9 @@
-//! Collects the evidence about a site from one agent's records, and derives outages from it.
+//! Derives the outages of a site (an agent's location) from that agent's records.
 //!
 //! The evidence is kept separately for each *run* of the agent process, from start to exit, because
-//! a backlog can interleave the records of several runs. Compaction preserves every record that
-//! matters here, and its summaries still show when the agent was running.
+//! a backlog can interleave the records of several runs. Compaction doesn't affect the result: it
+//! preserves every record that matters here, and its summaries still show when the agent was
+//! running.
 
 use std::time::Duration;
 
@@ -20,11 +21,11 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 /// How long a host may take to start the agent after booting. Any further delay counts as an outage
 /// of the agent.
 const BOOT_MAX: Duration = Duration::from_secs(300);
-/// How long a network fault still counts as ongoing after the agent's last record. While a fault
-/// lasts, the agent records it again at shorter intervals than this.
+/// How long after the agent's last record a network fault is still assumed to be ongoing. During a
+/// fault, the agent writes a record about it more often than this.
 const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
 
-/// The evidence about a site's availability that one agent's stored records provide.
+/// What an agent's stored records show about the availability of its site (the agent's location).
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SiteRecords {
     /// The runs of the agent process, in the order in which their first records arrived.
@@ -32,7 +33,7 @@ pub(crate) struct SiteRecords {
     /// The finished outages of the LAN and the internet connection, and the periods in which the
     /// agent's process was paused.
     outages: Vec<SiteOutage>,
-    /// The periods whose records were lost.
+    /// The periods for which the agent's records were lost.
     lost: Vec<Span>,
     excused: Vec<ExcusedPeriod>,
 }
@@ -41,17 +42,17 @@ pub(crate) struct SiteRecords {
 #[derive(Debug, Clone, Default)]
 struct Run {
     epoch: Epoch,
-    /// The times of the first and the last known record.
+    /// The times of the first and the last known record from this run of the agent.
     first: Wall,
     last: Wall,
-    /// Whether the record of the agent's startup has been seen, so that `first` is the actual start
-    /// time.
+    /// Whether the run's `start` record has been read. If so, `first` is the time at which the
+    /// agent started.
     has_start: bool,
     has_results: bool,
     /// The host's boot ID, which is empty on systems without one, and the time of the boot.
     boot: Option<(String, Wall)>,
-    /// A summary of the probe schedule that the agent resumed at the start of this run, or `None`
-    /// if it had no targets to resume.
+    /// The probe interval and number of targets with which the agent resumed probing when this
+    /// process started, or `None` if it had no targets to resume.
     resumed: Option<Schedule>,
     /// The number of records that were lost after the last known record.
     lost_count: u64,
@@ -72,13 +73,13 @@ struct Schedule {
 struct ExcusedPeriod {
     first: Wall,
     last: Wall,
-    /// The shortest interval among the affected targets.
+    /// The shortest probe interval among the targets that failed in this period.
     interval: Duration,
 }
 
 impl SiteRecords {
-    /// Adds an agent run that ended before the period being read. `last` is the time at which it
-    /// ended.
+    /// Adds a run of the agent that ended at time `last`, before the period whose records are being
+    /// read.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
@@ -88,8 +89,8 @@ impl SiteRecords {
     pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         if let Body::Gap { .. } = record.body {
-            // Ignore the timestamp of a `Gap` record, because it may have been written long after
-            // the lost records that it stands for.
+            // A `Gap` record is a placeholder for lost records. Count those records, but ignore the
+            // gap's timestamp, because it may have been written long after them.
             if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
                 let lost_count = &mut self.runs[index].lost_count;
                 *lost_count = lost_count.saturating_add(record.span().count());
@@ -171,7 +172,7 @@ impl SiteRecords {
         periods
     }
 
-    /// Keeps only the newest `limit` entries in each list of runs, outages and periods.
+    /// Discards all but the newest `limit` entries from each of this struct's lists.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.runs, limit);
         keep_latest(&mut self.outages, limit);
@@ -182,7 +183,7 @@ impl SiteRecords {
 
 impl Run {
     fn apply_clock(&mut self, boot: &str, up_ms: u64, at: Wall) {
-        // Update the time of the run's last record even if that moves it backwards, because the
+        // Use this record's time even if it is earlier than the previous record's, because the
         // agent's clock may have been wrong until now.
         self.last = at;
         if self.boot.is_none() {
@@ -203,8 +204,8 @@ impl Run {
         }
     }
 
-    /// Applies the state of the LAN and the internet connection at `at`, and moves faults that have
-    /// ended to `finished`.
+    /// Updates the ongoing LAN and internet outages from `path`, the network state that the agent
+    /// reported at `at`. Outages that have ended are moved to `finished`.
     fn apply_path(
         &mut self,
         path: &PathState,
@@ -232,8 +233,8 @@ impl Run {
         if !next.has_start {
             return None;
         }
-        // If the manager saw the agent disconnect at the end of this run and stay away until the
-        // next one, use the time of the disconnection as the stop time.
+        // If the manager saw the agent disconnect at the end of this run, and the agent did not
+        // reconnect until its next run, use the time of the disconnection as the stop time.
         let absences = &context.absences;
         let index = absences.partition_point(|absence| absence.span.from < next.first);
         if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
@@ -244,8 +245,8 @@ impl Run {
             }
         }
 
-        // The time of the manager's last contact with the agent can't be used as the stop time.
-        // Assume instead that the agent stopped when its first missed probe was due.
+        // No recorded disconnection gives a reliable stop time, so assume that the agent stopped
+        // when its first missed probe was due.
         let Schedule { interval, targets } = next.resumed?;
         let spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
@@ -257,7 +258,8 @@ impl Run {
         }
 
         // A reboot proves that there was an outage, even if no probe was missed. The agent stopped
-        // between its last record and the boot, so use the midpoint to minimize the error.
+        // at some point between its last record and the reboot, so assume the midpoint, which
+        // minimizes the error.
         if let Some(booted_at) = self.rebooted_at(next).filter(|at| *at >= last) {
             return Some(last.after(booted_at.since(last) / 2).min(due_at));
         }
@@ -277,8 +279,8 @@ impl Run {
         has_rebooted.then_some(*booted_at)
     }
 
-    /// Returns the outages between the agent stopping at `stopped_at` and the start of its `next`
-    /// run.
+    /// Returns the outages that account for the gap between the agent stopping at `stopped_at` and
+    /// starting its `next` run.
     fn gap_outages(&self, stopped_at: Wall, next: &Run) -> Vec<SiteOutage> {
         let gap = Span { from: stopped_at, until: next.first };
         if gap.until.since(gap.from) < RESTART_MAX {
@@ -348,9 +350,9 @@ pub(super) fn run_timeline(
     SiteTimeline { running: Spans::new(running).into(), outages }
 }
 
-/// Returns an outage that fills the gap in a network fault that an agent restart interrupted. The
-/// gap runs from the end of `fault` until the agent detected the same fault again. Returns `None`
-/// if it didn't do so soon after restarting.
+/// Returns an outage that bridges the gap left when an agent restarts during a network fault. It
+/// lasts from the end of `fault` until the restarted agent detected the same fault again. Returns
+/// `None` unless the fault was detected again soon afterwards.
 fn bridge_restart(fault: &SiteOutage, outages: &[SiteOutage]) -> Option<SiteOutage> {
     let resumed = outages.iter().find(|next| {
         next.cause == fault.cause

@@ -25,12 +25,12 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// An outage of an uplink or a dependency, during which failures of the targets behind it are not
-/// counted.
+/// An outage of an agent's uplink or of a dependency. While it lasts, the targets that rely on the
+/// uplink or dependency are not considered down if they fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
-    /// The estimated time at which the uplink or dependency last responded to a probe. If a target
-    /// behind it goes down after this time, this outage is assumed to be the cause.
+    /// The estimated time at which the failed uplink or dependency last responded to a probe. If a
+    /// target that relies on it goes down after this time, the uplink or dependency is blamed.
     pub last_answer: Wall,
     pub span: Span,
 }
@@ -44,8 +44,8 @@ impl Suppression {
     }
 }
 
-/// Returns the periods in which an uplink or dependency was down or unreachable, given its timeline
-/// `cause`.
+/// Returns the periods in which an uplink or dependency was down or unreachable. `cause` is the
+/// timeline of that uplink or dependency.
 ///
 /// Gaps without results count neither as failures nor as successes. `interval` returns the probe
 /// interval at a given time.
@@ -76,12 +76,13 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
     outages
 }
 
-/// Returns the state changes of `timeline` as of `now`, with the down state replaced by
-/// `replacement` wherever an uplink or dependency outage in `causes` explains it.
+/// Returns the state changes of `timeline` as of `now`. Wherever an uplink or dependency outage in
+/// `causes` explains why the target is down, the state is changed to `replacement`.
 ///
-/// If the target stays down after the uplink or dependency recovers, it soon counts as having an
-/// outage of its own. The second return value is the time at which that will happen. The caller
-/// must call this function again at that time, even if there are no new results.
+/// If the target stays down after the uplink or dependency recovers, this counts as the target's
+/// own outage after a short delay. The second return value is the time at which that delay ends, if
+/// one is running. The caller must call this function again at that time, even if there are no new
+/// results.
 pub fn suppressed(
     timeline: &Timeline,
     rules: &Versioned<Rules>,
@@ -97,13 +98,14 @@ pub fn suppressed(
             continue;
         }
 
-        // A target may still be down after an outage of its uplink or a dependency ends. That
-        // counts as the target's own outage only if it stays down for another `min_outage`.
+        // A target may still be down after its agent's uplink or its dependency has recovered.
+        // Treat that as an outage of the target itself only if the target stays down for another
+        // `min_outage`.
         let Rules { interval, down_after, .. } = rules.at(period.from);
         let min_outage = interval.saturating_mul(*down_after);
 
-        // The end of the last uplink or dependency outage that explains part of the target's
-        // outage.
+        // When the most recent uplink or dependency outage ended, among those that overlap this
+        // outage of the target.
         let mut cause_end: Option<Wall> = None;
         let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
@@ -125,8 +127,8 @@ pub fn suppressed(
             cause_end = Some(span.until);
         }
 
-        // If the target stayed down for long enough after its uplink and dependencies recovered,
-        // count that time as a separate outage.
+        // If the target stayed down for at least `min_outage` after the agent's uplink and the
+        // target's dependencies recovered, count that time as a separate outage.
         let Some(end) = cause_end else { continue };
         if end >= period.until || end > now {
             continue;

@@ -118,9 +118,9 @@ impl Timeline {
 
     /// Returns when the target started flapping, or `None` if it is not flapping at `now`.
     ///
-    /// Flapping ends once the target has been stable for as long as its last `FLAP_TRANSITIONS`
-    /// switches between up and down took. For example, if they spanned two minutes, flapping ends
-    /// two minutes after the last one.
+    /// The stable period that ends flapping is as long as the time spanned by the last
+    /// `FLAP_TRANSITIONS` switches between up and down. For example, if those switches spanned two
+    /// minutes, flapping ends two minutes after the last one.
     pub fn flapping(&self, now: Wall) -> Option<Wall> {
         if self.changes.len() < FLAP_TRANSITIONS {
             return None;

@@ -19,8 +19,8 @@ use crate::model::Mono;
 /// Minimum number of hosts that must stop responding together before the agent's network is
 /// considered down.
 pub const HOSTS_MIN: usize = 3;
-/// How long to wait, after an unanswered probe, for a response from another host. Such a response
-/// would show that the agent's network works. After this time, the probe is classified without one.
+/// How long an unanswered probe stays buffered, waiting for another host to respond and so show
+/// that the agent's network works. After this time, the probe is classified without that evidence.
 const DOUBT_MAX: Duration = Duration::from_secs(15);
 /// Maximum number of unanswered probes that are buffered until their cause is known.
 const WAITING_MAX: usize = 4096;
@@ -41,8 +41,8 @@ struct Waiting<K, T> {
     /// Whether this failure may have been caused by a brief network outage. If so, neither the
     /// target nor the agent's network is blamed for it until the target's next result arrives.
     is_doubted: bool,
-    /// Whether this failure follows one of the same target that is marked `is_doubted`. If so,
-    /// whatever is blamed for this failure (the target or the agent's network) is blamed for both.
+    /// Whether the same target has an earlier failure that is marked `is_doubted`. If so, both
+    /// failures are attributed to the same cause: either the target or the agent's network.
     is_next: bool,
 
     /// Whether the agent's network was working during the probe, or `None` if that is not known
@@ -52,16 +52,17 @@ struct Waiting<K, T> {
 }
 
 impl<K, T> Waiting<K, T> {
-    /// Returns whether this failure is waiting for another host to respond, which would show that
-    /// the agent's network was working. Returns `false` if the cause is already known, or will be
-    /// decided by the target's next result.
+    /// Returns whether this failure can't be classified until another host responds and so proves
+    /// that the agent's network was working.
+    ///
+    /// Returns `false` if the cause is already known, or if the target's next result will decide
+    /// it.
     fn is_open(&self) -> bool {
         self.worked.is_none() && !self.is_doubted
     }
 }
 
-/// What is known about the agent's connectivity to one address scope, such as the LAN or the
-/// internet.
+/// The state of the agent's connectivity to one address scope, such as the LAN or the internet.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
     /// The start time of the latest probe that got a response from this address scope or a more
@@ -79,10 +80,11 @@ pub struct NetworkState {
     /// When the agent's network failed, or `None` if it is not considered down. If several address
     /// scopes are unreachable, this is the earliest of their failure times.
     pub fails: Option<Mono>,
-    /// Whether any failed probe can't be blamed on its target yet, because no other host has
-    /// responded to show that the agent's network works.
+    /// Whether the cause of any failed probe is still undecided. A failure is attributed to its
+    /// target only once another host has responded, which shows that the agent's network works.
     pub is_open: bool,
-    /// Whether any host has ever responded.
+    /// Whether any host has ever responded to this agent, which shows that its network has worked
+    /// at least once.
     pub has_worked: bool,
 }
 
@@ -93,7 +95,8 @@ pub struct Network<K, T> {
     /// The state of the route to each address scope, nearest first: this host, private networks and
     /// the internet.
     ways: [Route; 3],
-    /// The unanswered probes that are buffered until their cause is known, oldest first.
+    /// The unanswered probes, oldest first, that are buffered until it is known whether the target
+    /// or the agent's network is at fault.
     waiting: Vec<Waiting<K, T>>,
     /// The targets that failed to respond while the network was known to be working.
     known_silent: HashSet<K>,
@@ -136,19 +139,20 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // A network outage may have just ended, and it could explain any failure up to now.
-            // Assume this for every address scope. For example, if a LAN host has just answered,
-            // the outage could also explain failures of internet hosts.
+            // A network outage may have just ended, and could have caused any failure up to now.
+            // Record this for every address scope (this host, the LAN and the internet), whichever
+            // one the answer came from.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
         }
     }
 
-    /// Records that a target has responded. This suggests that the target was up all along, so its
-    /// earlier failures whose cause is still unknown are blamed on the agent's network.
+    /// Records that `target` has responded. Any of its earlier failures that are still unexplained
+    /// are blamed on the agent's network, because the target was probably up all along.
     pub fn answers(&mut self, target: &K) {
-        // Removing from an empty set would still hash the key, and this runs for every result.
+        // Check for an empty set first, to avoid hashing the key in `remove`. This code runs for
+        // every probe result.
         if !self.known_silent.is_empty() {
             self.known_silent.remove(target);
         }
@@ -187,8 +191,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first) {
-                // The network works for this address scope, so check the next one, which is farther
-                // away.
+                // Hosts in this address scope are reachable, so move on to the next, more distant
+                // scope.
                 continue;
             }
             let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -199,8 +203,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
                 all.for_each(|waiting| waiting.worked = Some(works));
             }
-            // Stop here, because failures in more distant address scopes can't be classified until
-            // the network is known to work for this one. For example, the internet is only
+            // Don't go on to more distant address scopes. Failures there can't be classified until
+            // the network is known to work in the current scope. For example, the internet is only
             // reachable if the LAN works.
             return;
         }
@@ -212,8 +216,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         if self.waiting.iter().all(|waiting| waiting.worked.is_none()) {
             return Vec::new();
         }
-        // Once it is known whether the network worked during a probe, assume the same for that
-        // target's earlier probes whose cause is still unknown.
+        // If we know whether the network worked during a probe, apply the same answer to any
+        // earlier probes of that target that are still unclassified.
         let mut later: HashMap<K, bool> = HashMap::new();
         for Waiting { silence, worked, .. } in self.waiting.iter_mut().rev() {
             *worked = worked.or(later.get(&silence.target).copied());
@@ -258,8 +262,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.iter().any(|waiting| waiting.silence.target == *target)
     }
 
-    /// Returns whether any failure can't be classified yet because it is waiting for another host
-    /// to respond, which would show that the agent's network works.
+    /// Returns whether any failed probe is still unclassified because no other host has responded
+    /// yet to show that the agent's network works.
     pub fn is_open(&self) -> bool {
         self.waiting.iter().any(Waiting::is_open)
     }

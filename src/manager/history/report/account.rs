@@ -17,8 +17,9 @@ use crate::model::maintenance::{Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
 
-/// The time allowed for a probe's result to be recorded. Once an agent has delivered records from
-/// this long after the end of a period, its results for that period are considered complete.
+/// The maximum expected delay before a probe's result is recorded. An agent's results for a period
+/// are considered complete once it has delivered a record dated at least this long after the
+/// period's end.
 const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
@@ -57,11 +58,11 @@ pub(super) struct MaintenanceEntry {
 }
 
 /// Computes the details of a report for the selected targets and period. Targets are identified by
-/// their unique names in the catalogue.
+/// their unique names in the catalogue (the history of changes to the fleet).
 pub(super) struct Accountant<'w> {
     past: &'w HistoryWindow<ProbeCounts>,
     part: &'w Selection,
-    /// The availability timeline of each agent's site.
+    /// The availability timeline of each agent's location, keyed by agent name.
     sites: BTreeMap<&'w Name, SiteTimeline>,
 }
 
@@ -80,8 +81,8 @@ impl<'w> Accountant<'w> {
         Accountant { past, part, sites }
     }
 
-    /// Classifies each moment of the periods in which a target `existed` as up, down, excluded or
-    /// unobserved.
+    /// Divides the time in which a target existed (the `existed` periods) into up, down, excluded
+    /// and unobserved time.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
         let excluded = &self.past.scope.targets[target].excluded;
         Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
@@ -166,17 +167,18 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // If the agent was running during a site outage of unknown cause, attribute the
-            // inconclusive results to the site's network. They are inconclusive because the agent
-            // itself blamed its network for the failed probes.
+            // If the agent was running during a site outage of unknown cause, attribute its
+            // inconclusive results to its internet connection (`Line`). The results are
+            // inconclusive because the agent itself blamed its network for the failed probes.
             explanation(
                 UnobservedCause::Line,
                 unknown.clone().without(&stopped),
                 Some(State::Unknown),
             ),
         ]);
-        // Widen each site outage by a margin. The gap that an outage leaves in a target's results
-        // extends to the probes before and after it, so it is longer than the outage itself.
+        // Extend each outage of the agent's location by a margin. The resulting gap in a target's
+        // results is longer than the outage itself, because it runs from the last probe before the
+        // outage to the first one after it.
         let margin = self.margin(target);
         for (cause, periods) in &known {
             explanations.push(explanation(*cause, widened(periods, margin), None));
@@ -189,8 +191,9 @@ impl<'w> Accountant<'w> {
         explanations
     }
 
-    /// Returns the tolerance for comparing the timing of a target's results with other events, such
-    /// as a site outage. It equals the time that the target's results take to go stale.
+    /// Returns the time tolerance for matching a target's results to other events, such as an
+    /// outage at the agent's location. It equals the age at which the target's latest result
+    /// becomes stale.
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -198,8 +201,8 @@ impl<'w> Accountant<'w> {
         stale_after(interval.unwrap_or_default())
     }
 
-    /// Returns the periods in which a site that was assigned to probe the target had an outage with
-    /// one of the given `causes`.
+    /// Returns the periods in which the site of an agent assigned to the target was down due to one
+    /// of `causes`.
     fn site_outages(&self, target: &Name, causes: &[SiteCause]) -> Spans {
         let mut periods = Vec::new();
         for agent in self.past.agents_of(target) {
@@ -281,7 +284,8 @@ impl<'w> Accountant<'w> {
         pending
     }
 
-    /// Returns the partial outages of `targets`, oldest first.
+    /// Returns the periods in which one of `targets` was down for an agent but up overall, oldest
+    /// first.
     pub fn all_partial_outages(&self, targets: &[TargetReport]) -> Vec<PartialOutage> {
         let mut outages = Vec::new();
         for target in targets {
@@ -327,12 +331,13 @@ impl<'w> Accountant<'w> {
     }
 }
 
-/// Returns the part of a maintenance period that the report should list. `earlier` holds the
-/// periods that were added to the fleet file before it.
+/// Returns the part of a maintenance period that the report should list, if any. `earlier` holds
+/// the periods that were added to the fleet file before this one.
 ///
 /// Editing a maintenance window, for example to rename one of its targets, makes it look newly
-/// added. The part before the edit would then be listed a second time, as maintenance that was
-/// declared retroactively. That part is therefore left out if earlier periods cover all of it.
+/// added. The time before the edit would then be listed twice, the second time as retroactive
+/// maintenance. To avoid that, the time before the edit is left out if `earlier` already covers all
+/// of it.
 fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
     let Some(past) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
         return Some(period.span);

@@ -85,7 +85,8 @@ impl Report {
             .field("estimated", &Some(counted.estimated).filter(|probes| *probes > 0));
     }
 
-    /// Writes an outage as the API does, and adds its local times for spreadsheets.
+    /// Writes an outage in the same JSON form as the API, plus its start and end in local time for
+    /// use in spreadsheets.
     fn write_outage(&self, o: &mut Object<'_>, outage: &Outage) {
         outage.write(o);
         o.field("from_local", &self.spreadsheet_time(outage.from))

@@ -27,11 +27,12 @@ words! {
         Host = "host",
         Agent = "agent",
         Dependency = "dependency",
-        /// The agent was running, but had no conclusive result.
+        /// The agent was running, but its probes could not determine the target's state.
         Uncheckable = "uncheckable",
         /// The results were deleted or lost.
         History = "history",
-        /// The agent has not delivered its records, so the real cause is not known yet.
+        /// The agent has not delivered its records for the period yet, so it is too early to tell
+        /// why results are missing.
         Pending = "pending",
     }
 }
@@ -59,12 +60,12 @@ pub(super) enum TimeUse {
     Unobserved(UnobservedCause),
 }
 
-/// A possible cause of unobserved time, with the periods to which it applies.
+/// A possible reason why a target's state was unknown, with the periods to which it applies.
 pub(super) struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
-    /// Restricts the explanation to times when the target was in this state. If `None`, it applies
-    /// in both states that count as unobserved: `State::Stale` and `State::Unknown`.
+    /// The state that the target must have been in for this explanation to apply. If `None`, it
+    /// applies to both unobserved states, `State::Stale` and `State::Unknown`.
     pub state: Option<State>,
 }
 
@@ -129,7 +130,7 @@ impl Ledger {
         ledger
     }
 
-    /// Returns the first moment of the target's existence, or `None` if the ledger is empty.
+    /// Returns the start of the earliest period in the ledger, or `None` if the ledger is empty.
     pub fn start(&self) -> Option<Wall> {
         self.0.first().map(|(span, _)| span.from)
     }
@@ -151,7 +152,8 @@ impl Ledger {
         totals
     }
 
-    /// Returns the unobserved periods with their causes, oldest first.
+    /// Returns the periods in which the target's state was unknown, with their causes, oldest
+    /// first.
     pub fn unobserved(&self) -> impl Iterator<Item = (Span, UnobservedCause)> {
         self.0.iter().filter_map(|(span, time_use)| match time_use {
             TimeUse::Unobserved(cause) => Some((*span, *cause)),

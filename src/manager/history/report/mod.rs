@@ -116,7 +116,8 @@ impl ProbeCounts {
 }
 
 impl ReportStats {
-    /// Returns the share of scheduled time in which the state was known.
+    /// Returns the fraction of the scheduled probing time during which the target's state was
+    /// known.
     fn observed(&self) -> Ratio {
         Ratio(self.uptime.known_ms, self.scheduled_ms)
     }
@@ -142,7 +143,8 @@ pub struct TargetReport {
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.
     pub(crate) existed: Spans,
-    /// A breakdown of the `existed` periods into up, down, excluded and unobserved time.
+    /// The time in which the target existed, divided into uptime, downtime, excluded time and
+    /// unobserved time.
     ledger: Ledger,
     /// The group that the target last belonged to during the report's period.
     pub group: Option<Name>,
@@ -221,8 +223,9 @@ pub(crate) fn build(
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
     let mut sites = past.sites(window, selection, evaluated_at);
     sites.retain(|site| {
-        // Select sites by their group membership during the report's period, because an agent that
-        // is in the group now may have been at another customer's site then.
+        // When selecting by group, use the groups that the site's agent belonged to during the
+        // report's period. An agent that is in the group now may have been at another customer's
+        // location back then.
         let is_selected = if selection.has_only_groups() {
             catalogue.was_member(selection, &site.name, window)
         } else {
@@ -261,8 +264,8 @@ impl Report {
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
             // Unobserved time counts as downtime, so add it to the denominator. Per-agent
-            // statistics don't track unobserved time, so use the time for which the agent was
-            // scheduled to probe as a lower bound.
+            // statistics don't track unobserved time, so make the denominator at least the time for
+            // which the agent was scheduled to probe.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
@@ -307,8 +310,8 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
     Ok(run(data, fleet, since, until)?.outages)
 }
 
-/// Returns the report for `target`, or `None` if the target was never among those selected by
-/// `selection` during the report's time window.
+/// Returns the report for `target`, or `None` if `selection` did not include the target at any time
+/// in the report's period.
 fn target_report(
     past: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
@@ -324,8 +327,9 @@ fn target_report(
     }
     let existed = past.existed(label, selection);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
-    // A target that is in the fleet file but that no manager has loaded yet counts as added just
-    // now. If the report ends now, include that target, even though it has no history.
+    // A target that no manager has loaded from the fleet file yet is treated as having been added
+    // at the current time. If the report ends at the current time, include the target even though
+    // it has no history.
     let is_new = target.added() == window.until;
     if existed.is_empty() && !is_migrated && !is_new {
         return None;
@@ -386,8 +390,8 @@ fn statistics(
     (all, agents)
 }
 
-/// Returns a target's statistics as seen by `agent`, or by all agents if it is `None`. Only the
-/// uptime and the scheduled time are filled in.
+/// Returns a target's statistics as seen by `agent`, or by all agents if `agent` is `None`. Only
+/// `uptime` and `scheduled_ms` are filled in.
 fn availability(
     past: &HistoryWindow<ProbeCounts>,
     target: &Name,
@@ -401,8 +405,8 @@ fn availability(
     }
 }
 
-/// Adds a target to the totals of its groups. If it has moved between groups, each gets the time
-/// that the target spent in it.
+/// Adds a target's statistics to its group's totals. If the target has moved between groups, each
+/// group is credited with the period in which the target was a member.
 fn add_to_groups(
     totals: &mut BTreeMap<Name, ReportStats>,
     past: &HistoryWindow<ProbeCounts>,

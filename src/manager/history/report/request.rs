@@ -34,7 +34,8 @@ pub(crate) struct ReportRequest {
     pub month: Option<Month>,
     pub now: Wall,
     pub zone: Zone,
-    /// The customer's name, for the heading. It may be any text from the fleet file.
+    /// The customer's name, for the report's heading. It comes from the fleet file and may contain
+    /// arbitrary text.
     pub customer: Option<String>,
     pub unobserved: UnobservedRule,
 }
@@ -66,8 +67,8 @@ impl ReportRequest {
         Ok(ReportRequest { month: Some(month), ..ReportRequest::new(period, now, zone.clone()) })
     }
 
-    /// Sets the customer's name to the title of the group that `patterns` select. If they don't
-    /// select a single group, uses the title of the status page.
+    /// Sets the customer name shown in the report. This is the group's title if `patterns` select a
+    /// single group, and otherwise the title of the status page.
     pub fn for_customer(self, fleet: &Fleet, patterns: &[Pattern]) -> ReportRequest {
         // Take the group's name directly from the pattern, because a report can cover a group that
         // is no longer in the fleet.

@@ -186,7 +186,7 @@ impl Report {
         following_table(["SITE", "UPTIME", "OUTAGES", "LONGEST", "PACKET LOSS"], rows)
     }
 
-    /// Lists the outages of all sites, newest first.
+    /// Formats a table of the outages at all agents' sites, newest first.
     fn site_outage_table(&self) -> String {
         let mut rows = Vec::new();
         for (site, outage) in newest_outages(&self.sites) {
@@ -204,8 +204,8 @@ impl Report {
         following_table(["SITE OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
     }
 
-    /// Lists the packet loss of connections by site, because an average over all sites would hide a
-    /// single bad internet connection.
+    /// Formats a table of packet loss for each target and site (agent location). Sites are listed
+    /// separately, because an average would hide a single bad internet connection.
     fn packet_loss_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {
@@ -225,8 +225,8 @@ impl Report {
         following_table(["PACKET LOSS", "SITE", "COUNT", "PART"], rows)
     }
 
-    /// Lists the uptime per agent, for targets where one agent saw noticeably more downtime than
-    /// the target had overall.
+    /// Formats a table of uptime per agent. A target is listed only if one of its agents saw
+    /// noticeably more downtime than the target's overall downtime.
     fn partly_up_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {

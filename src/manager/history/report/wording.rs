@@ -23,8 +23,8 @@ const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// The period from when the first of the targets became unobserved until all of them were
-    /// observed again.
+    /// The period that starts when the first of the targets became unobserved, and ends when all of
+    /// them were observed again.
     pub span: Span,
     pub cause: UnobservedCause,
     pub targets: BTreeSet<&'r str>,
@@ -49,7 +49,7 @@ impl Report {
         !self.has_missing_results && !self.request.is_month_open()
     }
 
-    /// States in one sentence whether the report is final, and if not, why.
+    /// Returns a sentence that says whether the report is final or, if it may still change, why.
     pub(crate) fn describe_finality(&self) -> String {
         let mut reasons = Vec::new();
         if self.request.is_month_open() {
@@ -125,8 +125,8 @@ impl Report {
         all
     }
 
-    /// Formats `names` as a list, or as a collective description if they make up the whole report
-    /// or a whole group.
+    /// Formats `names` as a list. A long list that covers the whole report or a whole group is
+    /// replaced by a phrase such as `all 12 targets of shop`.
     pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
         let names: Vec<&str> = names.into_iter().collect();
         let count = format_count(names.len() as u64);
@@ -163,7 +163,8 @@ impl Report {
 }
 
 impl TargetReport {
-    /// Returns the unobserved milliseconds for each cause that has any.
+    /// Returns how many milliseconds the target went unobserved, broken down by cause. Causes that
+    /// never occurred are omitted.
     pub(super) fn unobserved_by_cause(&self) -> BTreeMap<UnobservedCause, u64> {
         let mut totals = BTreeMap::new();
         for (span, cause) in self.ledger.unobserved() {

@@ -40,8 +40,9 @@ use crate::sys::files::{self, Stamp};
 
 /// Maximum number of [`ClockSetting`]s kept per agent. The oldest are dropped first.
 const CLOCK_SETS_MAX: usize = 4096;
-/// The placeholder `seq` of a `ClockSetting` that was measured from a keepalive, before the agent's
-/// `clock` record for the current boot of its host arrived. This value is stored on disk.
+/// A placeholder for `ClockSetting::seq`. It is used when a clock offset has been measured from a
+/// keepalive, but the agent's `clock` record for the current boot has not arrived yet. This value
+/// is stored on disk.
 const AWAITED: u64 = u64::MAX;
 /// The maximum assumed clock drift, as a divisor of the elapsed time: 3,000 means 1 ms every 3
 /// seconds. This limits how far a delayed keepalive can shift the estimated boot time.
@@ -52,7 +53,8 @@ const MAX_DRIFT_DIVISOR: i64 = 3_000;
 struct Offset {
     seq: u64,
     ahead_ms: i64,
-    /// Whether the offset derives from an estimated [`BootTime`].
+    /// Whether this clock offset was computed from a [`BootTime`] that was estimated rather than
+    /// measured.
     is_estimate: bool,
 }
 
@@ -60,9 +62,9 @@ struct Offset {
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
-    /// Whether the boot time is only an estimate. When there is no better evidence, we assume that
-    /// the host rebooted right after this boot's last record, and subtract that record's uptime
-    /// from the time of the next boot.
+    /// Whether the boot time is only an estimate. The estimate assumes that the host rebooted right
+    /// after the last record of this boot: it is the time of the next boot minus the uptime at that
+    /// record.
     is_estimate: bool,
 }
 
@@ -70,7 +72,7 @@ struct BootTime {
 #[derive(Debug, Default)]
 pub struct Clocks {
     runs: BTreeMap<Epoch, Vec<Offset>>,
-    /// The clock offset for runs of the agent that are not in `runs`.
+    /// The clock offset, in milliseconds, for any agent run that has no entry in `runs`.
     default_ahead_ms: i64,
 }
 
@@ -117,7 +119,7 @@ fn is_near(a: i64, b: i64) -> bool {
     a.abs_diff(b) <= MAX_CLOCK_SKEW_MS.unsigned_abs()
 }
 
-/// A cache of the [`Clocks`] of all agents.
+/// A cache of each agent's clock offsets ([`Clocks`]), keyed by agent ID.
 #[derive(Debug, Default)]
 pub struct ClocksCache(HashMap<Id, (Option<Stamp>, Clocks)>);
 
@@ -154,13 +156,14 @@ impl ClockSetting {
         Some(self.base_ms.saturating_sub(self.ahead_ms?))
     }
 
-    /// Returns the time, in Unix milliseconds, of the first record that was written under this
-    /// clock setting. `booted_ms` is when the agent's host booted.
+    /// Returns the time of the first record to which this `ClockSetting` applies, in Unix
+    /// milliseconds. `booted_ms` is when the agent's host booted.
     fn first_record_ms(&self, booted_ms: i64) -> Option<i64> {
         self.up_ms.map(|(first, _)| booted_ms.saturating_add(signed(first)))
     }
 
-    /// Returns the time of this entry's last record, given the host's boot time.
+    /// Returns the time, in Unix milliseconds, of the last record that was written under this clock
+    /// setting. `booted_ms` is when the agent's host booted.
     fn last_record_ms(&self, booted_ms: i64) -> Option<i64> {
         self.up_ms.map(|(_, last)| booted_ms.saturating_add(signed(last)))
     }
@@ -176,9 +179,9 @@ impl AgentState {
             self.announced_epochs.clear();
         }
 
-        // The two readings only narrow the clock offset down to a range, which is wide on a slow
-        // link. Keep the previous offset if it is in that range. Otherwise use zero if that is in
-        // range, or else the midpoint.
+        // The two readings of the manager's clock only give a range for the agent's clock offset,
+        // and on a slow link that range is wide. Use the first of these that lies within it: the
+        // previous offset, zero, or the midpoint.
         let min_ms = diff_ms(at, between[1]);
         let max_ms = diff_ms(at, between[0]);
         let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
@@ -186,12 +189,12 @@ impl AgentState {
         self.clock_offset_ms = Some(likely.unwrap_or(min_ms / 2 + max_ms / 2));
     }
 
-    /// Updates the boot time of the agent's host, using the wall time and uptime that the agent
-    /// sent in a keepalive.
+    /// Updates the estimated boot time of the agent's host, using the wall time and uptime from one
+    /// of the agent's keepalive messages.
     ///
-    /// `current` is the agent's current run. For the first keepalive of a session (`is_first`), the
-    /// boot time is corrected by the clock offset that [`AgentState::record_hello`] has just
-    /// measured.
+    /// `current` identifies the agent's current run. `is_first` is true for the first keepalive of
+    /// a session. In that case, the boot time is corrected by the clock offset that
+    /// [`AgentState::record_hello`] has just measured.
     pub fn compare_clocks(
         &mut self,
         (at, up): (Wall, Option<&HostUptime>),
@@ -238,12 +241,13 @@ impl AgentState {
         Some(HostUptime { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
     }
 
-    /// Returns how far a new keepalive shifts the estimated boot time from `previous_ms`.
+    /// Returns how many milliseconds to add to the estimated boot time, `previous_ms`, after a new
+    /// keepalive.
     ///
-    /// A delayed keepalive makes the boot appear later, so a forward shift is limited to plausible
-    /// clock drift. The limit doesn't apply if the agent's and the manager's wall clocks agree. In
-    /// that case, the keepalive was not delayed, and the shift comes from a suspend, during which
-    /// the host's uptime stood still.
+    /// A delayed keepalive makes the boot appear later than it was, so a forward shift is limited
+    /// to plausible clock drift. The limit doesn't apply if the agent's and the manager's wall
+    /// clocks agree. In that case the keepalive was not delayed; instead, the host was suspended,
+    /// and its uptime did not advance meanwhile.
     fn boot_time_shift(&self, previous_ms: i64, at: Wall, up_ms: u64, now: Wall) -> i64 {
         let shift_ms = diff_ms(now, Wall(up_ms)).saturating_sub(previous_ms);
         if is_near(diff_ms(at, now), 0) {
@@ -255,14 +259,15 @@ impl AgentState {
 
     /// Checks whether the manager's clock was wrong before the manager restarted, by comparing
     /// three estimates of when the agent's host booted:
-    /// - `previous_ms`, by the manager's clock before the restart
-    /// - `booted_ms`, by the manager's clock now
-    /// - `base_ms`, by the agent's clock
+    ///
+    /// - `previous_ms`, according to the manager's clock before the restart
+    /// - `booted_ms`, according to the manager's clock now
+    /// - `base_ms`, according to the agent's clock
     ///
     /// If `previous_ms` and `booted_ms` agree, nothing changes. If they differ and `booted_ms` is
     /// closer to `base_ms`, the manager's clock was wrong, so the stored clock offsets are
-    /// corrected. In all other cases the offsets are frozen, so that later clock steps don't change
-    /// them.
+    /// corrected. In all other cases the offsets are marked as final, so that later steps of the
+    /// manager's clock don't change them.
     fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
         match previous_ms {
             Some(previous_ms) if is_near(previous_ms, booted_ms) => {}
@@ -304,8 +309,8 @@ impl AgentState {
         }
     }
 
-    /// Returns the time at which the boot with ID `boot` occurred, on the manager's clock. It is
-    /// derived from the agent's latest keepalive for that boot.
+    /// Returns when the agent's host booted, in milliseconds on the manager's clock. `boot` is the
+    /// boot ID. The time is derived from the latest keepalive that the agent sent during that boot.
     fn booted_ms(&self, boot: &str) -> Option<i64> {
         if let Some((_, booted_ms)) = self.boots.iter().rfind(|(name, _)| name == boot) {
             return Some(*booted_ms);
@@ -320,10 +325,10 @@ impl AgentState {
     /// Creates the `ClockSetting` for a fork, unless it already has one. A fork is the new epoch
     /// that an agent starts after being restored from a snapshot.
     ///
-    /// The fork copies the `ClockSetting` of the last record that it shares with its parent epoch,
-    /// because the restore has undone any later clock steps. The restore has also rewound the
-    /// host's uptime, which invalidates the old boot time. The clock offset is therefore recomputed
-    /// with the boot time from the latest keepalive.
+    /// The restore has undone any clock changes made after the snapshot, so this copies the
+    /// `ClockSetting` of the last record that the fork shares with its parent epoch. The restore
+    /// has also rewound the host's uptime, so the old boot time is invalid. The clock offset is
+    /// therefore recomputed with the boot time from the agent's latest keepalive.
     pub fn record_fork(&mut self, fork: &Fork) {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
@@ -380,14 +385,15 @@ impl AgentState {
     /// Adds a `ClockSetting` for a `clock` record, unless the record is a duplicate or reports only
     /// a small correction for drift.
     fn record_clock_step(&mut self, epoch: Epoch, record: &Record, boot: String, up_ms: u64) {
-        // A run begins with a `start` record followed by a `clock` record. Apply this first clock
-        // setting from sequence number 0, so that it also covers the `start` record.
+        // The first two records of an agent run are `start` and `clock`. If this is that initial
+        // `clock` record, apply it from sequence number 0, so that it also covers the `start`
+        // record.
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // Remove any `ClockSetting` that was created from this same record under another epoch, so
-        // that it doesn't shift that epoch's timestamps. A record can arrive under two epochs if
-        // the agent was restored from a snapshot while the manager's disk was failing.
+        // If this same record was already received under another epoch, remove the `ClockSetting`
+        // that was created from it, so that it doesn't shift that epoch's timestamps. This can
+        // happen if the agent was restored from a snapshot while the manager's disk was failing.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -409,9 +415,10 @@ impl AgentState {
             }
         }
         if self.clock_sets.is_empty() {
-            // The agent's earlier runs have no `ClockSetting`, so they would fall back to the
-            // current clock offset and shift whenever it changes. Pin their offset to zero, unless
-            // it is already pinned.
+            // This is the agent's first `ClockSetting`, so its earlier runs have none. Give those
+            // runs a fixed offset of zero, unless they already have a fixed offset. Otherwise they
+            // would use the current clock offset, and their timestamps would shift whenever it
+            // changes.
             self.otherwise_ms.get_or_insert(0);
         }
 
@@ -428,7 +435,8 @@ impl AgentState {
         });
     }
 
-    /// Inserts a clock setting in record order, and drops the oldest ones beyond the limit.
+    /// Inserts `new` into `clock_sets`, which is ordered like the agent's records. Drops the oldest
+    /// entries if there are more than `CLOCK_SETS_MAX`.
     fn insert_set(&mut self, new: ClockSetting) {
         let new_rank = self.announced_rank(new.epoch);
         let first_later = self.clock_sets.iter().position(|set| {
@@ -443,19 +451,21 @@ impl AgentState {
         self.clock_sets.drain(..excess);
     }
 
-    /// Returns the position of `epoch` among the runs that the agent last announced, oldest first.
+    /// Returns the index of `epoch` in the agent's most recently reported list of its runs, which
+    /// is ordered oldest first.
     fn announced_rank(&self, epoch: Epoch) -> Option<usize> {
         self.announced_epochs.iter().position(|range| range.epoch == epoch)
     }
 
     /// Computes the clock offset of every `ClockSetting`, in record order.
     ///
-    /// The offsets depend on when the host booted. If the agent sent no keepalives during a boot,
-    /// the boot time is estimated from the following boot, so the boots are processed from newest
-    /// to oldest.
+    /// Each offset depends on when the agent's host booted. If the agent sent no keepalives between
+    /// one boot and the next, the earlier boot time is estimated from the later one. Boots are
+    /// therefore processed from newest to oldest.
     fn offsets(&self) -> impl Iterator<Item = (Epoch, Offset)> {
         let mut by_boot = Vec::new();
-        // The time of the next boot's first record, on the manager's clock.
+        // The time of the first record from the host's following boot, in Unix milliseconds on the
+        // manager's clock.
         let mut next_ms: Option<i64> = None;
         let mut earlier = self.clock_sets.as_slice();
         for boot in self.clock_sets.chunk_by(|a, b| a.boot == b.boot).rev() {
@@ -477,9 +487,11 @@ impl AgentState {
         Some(BootTime { ms, is_estimate: false })
     }
 
-    /// Computes how far the agent's clock was ahead of the manager's during one boot. The clock may
-    /// have been set several times, so there is one offset per entry in `boot`. If the boot time is
-    /// unknown, the latest known offset is used.
+    /// Computes how far the agent's clock was ahead of the manager's during one boot of the agent's
+    /// host.
+    ///
+    /// The clock may have been set several times during that boot, so one offset is returned for
+    /// each setting in `boot`. If the boot time is unknown, the latest known offset is used.
     fn offsets_in_boot(
         &self,
         boot: &[ClockSetting],
@@ -489,9 +501,9 @@ impl AgentState {
         let mut booted_ms = booted.map(|booted| booted.ms);
         let mut offsets = Vec::new();
         for set in boot {
-            // Prefer the boot time that was measured while this clock setting was in effect. One
-            // value may not fit the whole boot: it is computed as wall time minus uptime, so each
-            // suspend moves it later.
+            // Prefer the boot time that was measured for this `ClockSetting`. A single boot time
+            // may not be valid for all records since the boot: it is computed as wall time minus
+            // uptime, so it moves later each time the host is suspended.
             booted_ms = set.booted_ms().or(booted_ms);
             let ahead_ms = ignore_small(match booted_ms {
                 Some(booted_ms) => set.base_ms.saturating_sub(booted_ms),
@@ -505,10 +517,10 @@ impl AgentState {
     /// Estimates when the agent's host booted, for a boot during which the agent never connected.
     /// `next_ms` is the time of the next boot's first record.
     ///
-    /// The estimate uses the host's own clock. It first assumes that the clock was correct, and
-    /// then that it was off by the latest known offset. An assumption is accepted if it puts the
-    /// boot's records after the `earlier` boots and before `next_ms`. If neither does, the boot's
-    /// last record is assumed to be at `next_ms`.
+    /// Two candidates are tried in order: the boot time according to the host's clock, and that
+    /// time corrected by the latest known clock offset. A candidate is accepted if it places this
+    /// boot's records after those of the `earlier` boots and before `next_ms`. If neither fits,
+    /// this boot's last record is assumed to have been written at `next_ms`.
     fn date_by_own_clock(
         &self,
         boot: &[ClockSetting],

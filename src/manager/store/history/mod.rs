@@ -1,10 +1,13 @@
 //! One agent's history: its record lines, stored unchanged in segment files and grouped by epoch
 //! (run of the agent).
 //!
-//! The agent resumes sending after the last sequence number in an epoch's segments. A crash before
-//! an acknowledgement therefore only causes duplicates, which are skipped. A record that would
-//! leave a gap in the sequence numbers is an error and ends the session. [`Runs`] separately tracks
-//! where each epoch ended and how much of it retention has deleted.
+//! After a reconnect, the agent resumes from the last sequence number stored for each epoch. If a
+//! crash loses an acknowledgement, the only effect is that some records arrive twice, and the
+//! duplicates are skipped. A record that would leave a gap in the sequence numbers is an error and
+//! ends the session.
+//!
+//! [`Runs`] separately tracks where each epoch ended, and how many of its records the retention
+//! policy has deleted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -32,7 +35,7 @@ pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Maximum number of agent runs in a history, because each run makes the history slower to open.
 /// Beyond this limit, the oldest segment is deleted whenever a new one is started.
 const RUNS_MAX: usize = if cfg!(test) { 400 } else { 10_000 };
-/// The file that contains the name of the history's agent.
+/// The file that names the agent to which a history belongs.
 const NAME_FILE: &str = "agent";
 /// The file that lists the agent's former names, each with the time at which it was replaced.
 const FORMER_NAMES_FILE: &str = "former-names.json";
@@ -45,10 +48,10 @@ pub struct History {
     pub agent: Id,
     /// The agent's last known name, or its id if the name is unknown.
     pub owner: Arc<str>,
-    /// The size at which a segment is closed.
+    /// The size in bytes at which a segment file is closed.
     pub segment_bytes: u64,
     runs: Runs,
-    /// The appender for the epoch that was written most recently.
+    /// The open appender for the agent run (epoch) whose records were written most recently.
     writer: Option<Appender>,
     /// Whether `writer` has received any records from the agent. Markers for lost records don't
     /// count, because the manager writes those itself.
@@ -86,13 +89,13 @@ fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())
 }
 
-/// Reserves the `order` number of each agent run whose segments are all unreadable, by adding the
-/// run to `runs`. The number is taken from the segments' file names.
+/// Adds each agent run whose segments are all unreadable to `runs`, so that it keeps its ordinal
+/// number (`order`). The number is taken from the segments' file names.
 ///
 /// A failed write or a power cut can leave a run's first segment empty, and the index ignores such
-/// a file. The run must keep its number so that the next write uses the same file name and replaces
-/// the file. Otherwise, readers would find the run under two numbers, and the audit would report
-/// the one with the empty file as missing.
+/// a file. With the same number, the next write uses the same file name and replaces the empty
+/// file. With a new number, readers would find the run twice, and the audit would report the copy
+/// with the empty file as missing.
 fn reserve_orders(runs: &mut Runs, index: &Index, agent: Id) -> Result<()> {
     for segment in list_segments(&index.dir)? {
         if !runs.contains(segment.epoch) && index.epoch(segment.epoch).is_none() {
@@ -148,7 +151,8 @@ impl History {
         })
     }
 
-    /// Returns the last sequence number accepted for `epoch`, or 0 if there is none.
+    /// Returns the sequence number of the last record accepted for `epoch` (one run of the agent),
+    /// or 0 if there is none.
     pub fn cursor(&self, epoch: Epoch) -> u64 {
         match &self.writer {
             Some(writer) if writer.durable.epoch == epoch => writer.taken.last,
@@ -203,14 +207,15 @@ impl History {
         // is nothing to set.
         if self.cursor(epoch) == 0 && after > 0 {
             self.runs.record_deletion(&SegmentHeader { last: after, ..self.tail(epoch) });
-            // Save the starting point now. Without it, readers would mistake sequence numbers 1 to
-            // `after` for lost records.
+            // Save the epoch's starting sequence number immediately. Without it, readers would
+            // report records 1 to `after` as lost.
             self.save_runs()?;
         }
         Ok(())
     }
 
-    /// Returns how many of the records that the agent holds have not been fetched yet.
+    /// Returns the number of records still to be fetched from the agent. `held` lists the ranges of
+    /// records that the agent has.
     pub fn to_fetch(&self, held: &[EpochRange]) -> u64 {
         held.iter().map(|range| range.last.saturating_sub(self.cursor(range.epoch))).sum()
     }
@@ -325,8 +330,9 @@ impl History {
             return;
         };
         self.runs.record_end(&durable);
-        // Acknowledge the epoch only if the agent has sent records for it. Otherwise, the writer
-        // has written only the manager's own markers for lost records.
+        // Queue an acknowledgement only if the writer has stored records from the agent. Otherwise
+        // it has stored only the manager's own placeholders for lost records, which need no
+        // acknowledgement.
         if self.has_received {
             self.durable.push((durable.epoch, durable.last));
         }
@@ -361,11 +367,11 @@ impl History {
         self.index.bytes()
     }
 
-    /// Returns the next segment to compact, or `None` once compacted segments make up half of the
-    /// history's size.
+    /// Returns the next segment whose records should be merged into summaries, or `None` once
+    /// compacted segments make up half of the history's size.
     ///
-    /// Compaction merges records into summaries. The segment is returned with a list of record
-    /// ranges, and no summary may cross the start or end of any of them.
+    /// The segment is returned with a list of record ranges. Records must not be merged across the
+    /// start or end of any of these ranges.
     pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
@@ -374,8 +380,8 @@ impl History {
         }
 
         let mut boundaries = self.index.edges_in(segment);
-        // Keep the segment's last record out of the summary, because an agent that still has that
-        // record will compare its checksum with that of our copy.
+        // Exclude the segment's last record from compaction. An agent that still has this record
+        // will compare checksums with us, so our copy must stay unchanged.
         boundaries
             .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
@@ -420,9 +426,9 @@ impl History {
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));
         };
-        // If the oldest segment's file is gone, use the start of the next segment as its end. Don't
-        // do this when the file records its end: if a segment between the two was lost, that
-        // segment's records would be counted as deliberately deleted rather than lost.
+        // If the oldest segment's file is gone, assume that it ended where the next segment starts.
+        // This is only a fallback: if a segment between the two was lost, it makes those records
+        // count as deliberately deleted rather than lost.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

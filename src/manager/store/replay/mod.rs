@@ -29,9 +29,9 @@ pub use crate::compat::in_manager_store_replay::*;
 
 /// Number of records per batch from the read-ahead thread.
 const BATCH_RECORDS: usize = 1024;
-/// Maximum number of batches that wait for the consumer.
+/// Maximum number of record batches that the read-ahead thread may queue for the consumer.
 const BATCHES_AHEAD: usize = 4;
-/// The safety margin used when selecting segments by time. A segment can contain records that are
+/// The safety margin for selecting segment files by time. A segment can contain timestamps that are
 /// later than the start of the next segment, because probes take time and small clock offsets are
 /// not corrected.
 const SLACK: Duration = Duration::from_secs(600);
@@ -50,8 +50,8 @@ pub fn replay(
     replay_period(dir, clocks, period, |epoch, record| each(epoch, record.clone()))
 }
 
-/// Like [`replay`], but also skips the segments after `period`, except for the first one. That
-/// segment is needed if the period ends during a gap in the records, because it shows when the gap
+/// Like [`replay`], but stops after the first segment that follows `period`. That extra segment is
+/// read because `period` may end during a gap in the records, and the segment shows when the gap
 /// ended.
 pub(crate) fn replay_period(
     dir: &Path,
@@ -66,15 +66,16 @@ pub(crate) fn replay_period(
             for (epoch, record) in &batch.records {
                 each(*epoch, record);
             }
-            // Sending fails once the reader has finished, and then it needs no more batches.
+            // Return the batch to the reader thread for reuse. Ignore the error, which only means
+            // that the thread has finished and needs no more batches.
             let _ = recycler.send(batch);
         }
         Ok(())
     })
 }
 
-/// Like `replay_period`, but returns an iterator that a background thread fills. The last item may be an
-/// error.
+/// Like `replay_period`, but reads the records on a background thread and returns an iterator over
+/// them. The last item may be an error.
 pub fn read_ahead<'s>(
     scope: &'s Scope<'s, '_>,
     dir: &'s Path,
@@ -159,8 +160,8 @@ fn lines_within(
     period: Span,
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    // Sort the epochs (runs of the agent) by start time, because they are numbered in the order in
-    // which they reached the manager, not in which they ran.
+    // Sort the epochs (runs of the agent) by start time. Their numbers reflect the order in which
+    // they reached the manager, which may differ from the order in which they ran.
     let mut dated = Vec::new();
     let mut start = None;
     for segments in epochs(dir)? {
@@ -184,8 +185,8 @@ fn lines_within(
     Ok(())
 }
 
-/// Returns how many of `segments`, counting from the first, must be read to get all records before
-/// `until`. The count includes one extra segment of later records, if there is one.
+/// Returns the length of the prefix of `segments` that must be read to get all records before
+/// `until`. The prefix includes the first segment that starts after `until`, if there is one.
 fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wall) -> usize {
     if until == Span::ALL.until {
         return segments.len();
@@ -199,11 +200,11 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     segments.len() - later.count().saturating_sub(1)
 }
 
-/// Returns, for each epoch, the index of the first segment that may contain records from `since` or
-/// later.
+/// Returns, for each epoch (agent run), the index of the first segment that may contain records
+/// from time `since` or later.
 ///
 /// A segment is assumed to end when the next one starts. If the next one has an earlier start time,
-/// the clock was set back and the end is unknown, so the segment is treated as a possible match.
+/// the clock was set back and the segment's end is unknown, so it may contain such records.
 pub(super) fn first_since(
     dir: &Path,
     epochs: &[Vec<SegmentName>],
@@ -294,8 +295,8 @@ pub fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
 
 /// Returns the last sequence number in the given segments of one epoch.
 pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
-    // Check the last two segments, because after a failed sync the older one can end at a higher
-    // sequence number than the newer one.
+    // Read the last two segments rather than just the last, because after a failed fsync the older
+    // one can end at a higher sequence number than the newer one.
     let from = segments.len().saturating_sub(2);
     Ok(walk(dir, &segments[from..], |_| {})?.next - 1)
 }
@@ -326,7 +327,8 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
     Ok(found)
 }
 
-/// Looks up an agent's name in the state files, for a history that lacks its name file.
+/// Looks up an agent's name in the saved agent state files. This is the fallback if the file that
+/// names the agent is missing from its history directory.
 fn name_in_states(data: &Path, id: Id) -> Option<Name> {
     let has_id = |name: &Name| AgentState::load(data, name).is_ok_and(|state| state.id == Some(id));
     agent_state::names(data).ok()?.into_iter().find(has_id)

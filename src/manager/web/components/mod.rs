@@ -35,7 +35,8 @@ const PROBE_BARS: usize = 30;
 pub const BARS: usize = Series::Hours.size().1;
 /// Distance from the start of one hourly or daily bar to the start of the next, in pixels.
 const HISTORY_PITCH: usize = 4;
-/// Distance between the bars of single probes, in pixels.
+/// Distance from the start of one bar to the start of the next when each bar shows a single probe,
+/// in pixels.
 const PROBE_PITCH: usize = 12;
 /// The minimum length of history for showing hourly uptime bars. With less, more than half of the
 /// bars would be empty, so individual probes are shown instead.
@@ -54,7 +55,8 @@ pub fn list_item(class: StateClass, subject: &str, time: &str, text: &str) -> St
     format!("<li class=\"{class}\">{subject}{time}<span>{text}</span></li>")
 }
 
-/// Formats a target's state, with its duration unless the target is up.
+/// Formats a target's state. Unless the target is up, this includes how long it has been in that
+/// state.
 fn state_label(view: &View, status: &TargetStatus<'_>) -> String {
     if let Some(cause) = status.muted {
         return element("b", if cause == Cause::Maintenance { "Maintenance" } else { "Silenced" });
@@ -132,8 +134,8 @@ pub fn format_elapsed_coarse(duration: Duration) -> String {
     }
 }
 
-/// Formats a duration of `days` days, or the `age` of the history if that is shorter. For example:
-/// `30 days`, `5 h` or `4 min`.
+/// Formats the shorter of two durations: `days` days, or `age` (how far back the history goes).
+/// Examples: `30 days`, `5 h`, `4 min`.
 pub fn format_window(days: u64, age: Duration) -> String {
     let s = age.as_secs().min(days * 86_400);
     format_elapsed(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
@@ -181,10 +183,10 @@ pub fn format_uptime(uptime: &Uptime) -> String {
 enum BarStyle {
     /// The target was down for at least a tenth of the bar's period.
     Down,
-    /// The bar's period is before the start of the history.
+    /// The bar covers a period from before the recorded history begins.
     Empty,
     Maintenance,
-    /// Some probes failed.
+    /// Some probes failed during the bar's period.
     Partial,
     Up,
     NoData,
@@ -214,8 +216,9 @@ impl BarStyle {
     }
 }
 
-/// Draws one uptime bar per hour or day. The first `empty_count` bars are before the start of the
-/// history. The last bar is marked as down while an outage is ongoing.
+/// Draws one uptime bar per hour or day. The first `empty_count` bars are drawn empty, because they
+/// predate the history. If `is_down` is set, the last bar is drawn as down to show the ongoing
+/// outage.
 fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) -> String {
     let mut styles: Vec<BarStyle> = bars.iter().map(BarStyle::from_bar).collect();
     styles[..empty_count.min(bars.len())].fill(BarStyle::Empty);
@@ -272,7 +275,7 @@ pub const TABLE_HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th
 /// The uptime of one target (overall, or as seen by one agent), or of several targets together.
 #[derive(Default)]
 pub struct UptimeSummary {
-    /// The start of the history, or `None` if there is none yet.
+    /// When the recorded history begins, or `None` if nothing has been recorded yet.
     pub since: Option<Wall>,
     day: Uptime,
     pub month: Uptime,
@@ -308,15 +311,15 @@ pub struct Table<'v> {
     pub view: &'v View,
     /// The period that one uptime bar represents.
     pub bar_unit: Series,
-    /// How far back the recorded history goes, for the table row with the oldest data.
+    /// The length of the longest recorded history among the table's rows.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
     pub has_silences: bool,
 }
 
 impl<'v> Table<'v> {
-    /// Creates a table whose uptime bars use the time buckets of `bar_unit`. `total` summarises the
-    /// history of all rows, and tells the table how far back that history goes.
+    /// Creates a table in which each uptime bar covers one `bar_unit`. `total` is the combined
+    /// uptime of all rows, and is only used to find out how far back the history goes.
     pub fn new(view: &'v View, bar_unit: Series, total: &UptimeSummary) -> Table<'v> {
         let age = view.now.since(total.since.unwrap_or(view.now));
         Table { view, bar_unit, age, has_silences: false }
@@ -379,7 +382,8 @@ impl<'v> Table<'v> {
         view.trends.lock_data().past.bars(target, agent, self.bar_unit, view.now, &view.names.part)
     }
 
-    /// Returns the number of bars that precede the start of the history.
+    /// Returns the number of leading uptime bars that cover the time before the recorded history
+    /// begins.
     fn bars_before_history(&self, summary: &UptimeSummary) -> usize {
         let since = summary.since.unwrap_or(self.view.now);
         let begins = self.bar_unit.begins(self.view.now);
@@ -400,8 +404,8 @@ impl<'v> Table<'v> {
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
         let strip = if self.has_short_history() {
-            // Prefer the probes of an agent that sees the target in the same state as its overall
-            // state, because they are the most representative.
+            // Prefer to show the probes of an agent that agrees with the target's overall state,
+            // because they are the most representative.
             let rows = status.rows.iter().copied().chain(agent_row);
             let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
             probe_strip(row.map_or(&[], |row| &row.recent))
@@ -451,7 +455,8 @@ impl<'v> Table<'v> {
     }
 }
 
-/// Formats a link that silences a down target or lifts its silence, if either applies.
+/// Formats a link that silences a down target, or that lifts an existing silence. Returns `None` if
+/// neither action applies.
 fn silence_link(status: &TargetStatus<'_>) -> Option<String> {
     let (duration, label) = match status.muted {
         Some(Cause::Silence) => ("", "Lift the silence"),

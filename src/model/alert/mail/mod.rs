@@ -81,8 +81,7 @@ pub(crate) struct SmtpUrl {
 }
 
 impl SmtpUrl {
-    /// Returns whether the URL combines one scheme with the other's default port, such as `smtp`
-    /// with port 465, which belongs to `smtps`.
+    /// Returns whether the URL uses `smtp` with the default port of `smtps` (465), or vice versa.
     pub(crate) fn has_port_of_other_scheme(&self) -> bool {
         self.address.port == default_port(!self.is_implicit_tls)
     }

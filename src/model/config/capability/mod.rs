@@ -27,16 +27,18 @@ struct Capability {
     /// Returns a version of the target that works without the feature, or `None` if the target must
     /// not be sent to the agent.
     downgrade: fn(&Target) -> Option<Target>,
-    /// Describes the effect of the downgrade, as a phrase that completes "the agent ...". `None` if
-    /// the downgrade has no visible effect.
+    /// Describes what an agent without this capability does differently, as a phrase that completes
+    /// "the agent ...". `None` if there is no visible difference.
     caveat: Option<&'static str>,
 }
 
 const TRUSTED_CERT: &str = "trusted-cert";
 
-/// The capabilities of this release. If an agent lacks one, targets that need it are downgraded to
-/// work without it. Downgrades are applied from the last entry to the first, so a downgraded target
-/// may only need capabilities that are listed earlier.
+/// The capabilities of this release.
+///
+/// If an agent lacks a capability, the targets that need it are downgraded to work without it.
+/// Downgrades are applied in reverse order, so the result of a downgrade must only depend on
+/// capabilities that come earlier in this list.
 const CAPABILITIES: &[Capability] = &[
     Capability {
         word: TRUSTED_CERT,

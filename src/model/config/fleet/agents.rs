@@ -112,8 +112,8 @@ impl Entry for FleetAgent {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        // Skip the checks of connection settings for the built-in agent, which needs none. The
-        // fleet file lists that agent only to set its `anchors` key.
+        // Don't validate connection settings for the built-in agent, because it has none. It
+        // appears in the fleet file only so that its `anchors` key can be set.
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }

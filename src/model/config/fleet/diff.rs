@@ -13,8 +13,8 @@ const LINES_MAX: usize = 10;
 const SECRET_KEYS: [&str; 8] =
     ["run", "webhook", "headers", "smtp", "password", "proxy", "influx", "script"];
 
-/// The settings of each target, agent or other entry in a fleet, as returned by
-/// [`settings_with_secrets`]. The keys are labels such as `agent attic`.
+/// Maps a label such as `agent attic` to the settings of that target, agent or other fleet entry.
+/// Each setting is `[key, value, description]`, as returned by [`settings_with_secrets`].
 type Entries = BTreeMap<String, Vec<[String; 3]>>;
 
 impl Fleet {

@@ -1,7 +1,8 @@
-//! Groups of targets and agents, and the part of a fleet that a receiver or a page may see.
+//! Groups of targets and agents, and the subset of a fleet that an alert receiver or a status page
+//! may see.
 //!
-//! Groups often represent separate sites or customers. The invariant is that selecting a group
-//! yields its own targets and agents, and never those of another group.
+//! Groups often represent separate sites or customers. Selecting a group must therefore yield only
+//! its own targets and agents, never those of another group.
 
 use std::collections::HashSet;
 use std::slice;
@@ -58,9 +59,10 @@ pub struct Selection {
     targets: Option<HashSet<Name>>,
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
-    /// If set, only these agents may be shown. This is used when the selection consists of groups
-    /// that have their own agents. `excluded_agents` is not enough in that case, because it doesn't
-    /// list agents that have been removed from the fleet.
+    /// The only agents that may be shown, or `None` if there is no such restriction.
+    ///
+    /// This is set if the selected groups have their own agents. `excluded_agents` alone would not
+    /// be enough then, because it doesn't list agents that have been removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
     /// The patterns from which the selection was built, or an empty list if the whole fleet is
     /// selected. They are kept so that they can also be matched against historical data.
@@ -91,8 +93,8 @@ impl Selection {
         self.patterns.is_empty() || any_matches(&self.patterns, target)
     }
 
-    /// Returns whether the selection includes the part of `target`'s history during which it
-    /// belonged to `group`.
+    /// Returns whether this selection includes `target` for the periods in which it belonged to
+    /// `group`. `None` stands for the periods in which it had no group.
     pub(crate) fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
         self.matches((&target.label, group))
     }
@@ -119,8 +121,8 @@ impl Selection {
         }
     }
 
-    /// Redacts `text` by replacing the names of unselected targets and agents with "others".
-    /// `is_target` reports whether a name belongs to any target in the fleet.
+    /// Redacts `text` by replacing the names of targets and agents outside this selection with
+    /// "others". `is_target` returns whether a name is that of a target in the fleet.
     pub fn redact(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
         let redacted = replace_words(text, |word: &str| {
             let name: Name = word.parse().ok()?;
@@ -128,8 +130,8 @@ impl Selection {
                 && (is_target(&name) || self.excluded_agents.contains(&name));
             is_hidden.then_some("others")
         });
-        // Collapse consecutive redacted names into a single "others". Each `replace` halves the
-        // length of such a sequence, so two calls collapse up to four names.
+        // Collapse a list of redacted names into a single "others". Each `replace` halves the
+        // length of the list, so two calls handle up to four names.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
@@ -147,7 +149,8 @@ impl FleetTarget {
         self.kind.is_heartbeat() || self.has_credentials()
     }
 
-    /// Returns the agents that probe this target, or `None` if all probing agents do.
+    /// Returns the agents that probe this target, or `None` if the target is not restricted to
+    /// particular agents.
     pub fn probers(&self) -> Option<&[Name]> {
         let named = self.agents.as_deref().or(self.group_agents.as_deref());
         if named.is_none() && self.needs_named_agents() {

@@ -25,8 +25,8 @@ const HOST_TITLES: &str =
     " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
 const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
 const NAME_TITLES: &str = " name , nom , nombre , nome ";
-/// Keywords in common column names other than those of the host, port and name columns. They are
-/// used only to detect a header row.
+/// Comma-separated keywords that are common in column headings, apart from those for the host, port
+/// and name columns. They are used only to detect a header row.
 const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
 /// Names of columns that describe the client side of a connection.
 const SOURCE_TITLES: &str = "source, src ,quelle,client";
@@ -66,8 +66,8 @@ pub struct Service {
 /// The reason why a row does not yield a target.
 #[derive(Debug, Clone)]
 pub enum SkipReason {
-    /// The row was understood but can't be monitored. The text gives the reason as a verb phrase,
-    /// such as "is UDP".
+    /// The input row is valid, but describes a service that can't be monitored. The text gives the
+    /// reason as a verb phrase, such as "is UDP".
     Unsupported(&'static str),
     /// The row could not be parsed. The text describes what was expected.
     Unparsable(String),
@@ -314,8 +314,8 @@ fn is_header(line: &str) -> bool {
     let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
     let recognized =
         cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
-    // A line whose words are separated by single spaces could be a sentence, so accept it only if
-    // every word is a known column name.
+    // A line whose words are separated by single spaces could be a sentence, so accept it as a
+    // header only if every word is a known column name.
     let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
     is_tabular && recognized > 1
 }
@@ -379,7 +379,8 @@ fn parse_row(line: &str, header: &str) -> Vec<Service> {
     }
 
     let mut titles = split_cells(header, separator, usize::MAX);
-    // Any excess cells become part of the last column.
+    // Split the line into at most as many cells as the header has columns. Any extra text stays in
+    // the last cell.
     let limit = if header.is_empty() { usize::MAX } else { titles.len() };
     let texts = split_cells(line, separator, limit);
     if titles.len() < texts.len() {
@@ -641,8 +642,11 @@ fn parse_error(line: &str) -> String {
     EXPECTED.to_string()
 }
 
-/// Chooses the cell that holds the host. If the row has a port column or describes a ping target, a
-/// bare IP address or host name is preferred. Otherwise, an address with a port is preferred.
+/// Chooses the cell of a table row that holds the host.
+///
+/// Prefers a bare IP address or host name if `needs_bare_host` is set, and an address with a port
+/// otherwise. A bare host is needed if the table has a port column or the row describes a ping
+/// target.
 fn choose_host_cell<'c, 'a>(
     cells: &[&'c TitledCell<'a>],
     needs_bare_host: bool,
@@ -659,8 +663,8 @@ fn choose_host_cell<'c, 'a>(
             Some(_) => full_address = full_address.or(Some(cell)),
             None => {}
         }
-        // Prefer the last cell that looks like a host name, because a word such as `Server` often
-        // precedes the real host.
+        // If several cells look like a host name, use the last one. A generic word such as `Server`
+        // often precedes the real host name.
         if cell.title_matches(HOST_TITLES) && is_host_name(cell.text) {
             host_name = Some(cell);
         }
@@ -688,8 +692,9 @@ fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
     if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
 }
 
-/// Returns candidate names for a row's services: the values in its name columns, and then any other
-/// text labels. A candidate equal to `host` is dropped, unless it is the first of several.
+/// Returns candidate names for the services in a table row: first the values in the name columns,
+/// then the text labels in other columns. A candidate equal to `host` is dropped, unless it is the
+/// first of several candidates.
 fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
     let mut names = Vec::new();
     let mut other_labels = Vec::new();
@@ -702,8 +707,8 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         let label = words.join(" ").trim_end_matches(['=', ':']).to_string();
 
         if cell.title_matches(NAME_TITLES) {
-            // In a name column, even a number counts as a name. So does an address, if the cell
-            // contains nothing else.
+            // In a name column, accept any text as a name, even a number. Use an address as the
+            // name only if the cell contains nothing else.
             if !label.is_empty() {
                 names.push(label);
             } else if !cell.text.is_empty() {
@@ -730,8 +735,8 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
     let mut ports = Vec::<ListedPort>::new();
     let mut in_parentheses = false;
     for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(trim_markup) {
-        // If a remark in parentheses follows a port, don't treat the numbers in it as ports. Only
-        // look for a protocol there.
+        // Treat text in parentheses after a port as a remark. It may name a protocol, but numbers
+        // in it are not ports.
         if word.starts_with('(') && !ports.is_empty() {
             in_parentheses = true;
         }

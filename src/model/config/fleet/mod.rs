@@ -144,8 +144,8 @@ impl Fleet {
     /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
     /// only written to the list if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        // This function both serializes and parses. For serializing, first derive the values of the
-        // `agents` and `local` keys from `self.agents`.
+        // This function is used for both serializing and parsing. In case it is serializing, first
+        // derive the values of the `agents` and `local` keys from `self.agents`.
         self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
@@ -161,8 +161,8 @@ impl Fleet {
         keys.describe("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
 
-        // The calls above may have parsed new values into `listed` and `local`, so rebuild
-        // `self.agents` from them.
+        // When parsing, the `keys` calls above overwrite `listed` and `local` with the values from
+        // the file, so rebuild `self.agents` from those two variables.
         let wants_built_in = local.unwrap_or(listed.is_none());
         self.agents = listed.unwrap_or_default();
         if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
@@ -188,8 +188,8 @@ impl Fleet {
         self.targets.iter().find(|target| target.name == *name)
     }
 
-    /// Moves each agent to [`Fleet::invited`] if `is_invited` returns true for it, and to
-    /// [`Fleet::agents`] otherwise.
+    /// Partitions the agents. Those for which `is_invited` returns true (invited, but not yet
+    /// joined) go into [`Fleet::invited`], and the rest into [`Fleet::agents`].
     pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
         self.agents.append(&mut self.invited);
         self.agents.sort_by_key(FleetAgent::is_built_in);

@@ -10,14 +10,15 @@ use crate::model::{
 
 /// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// The default number of rechecks (the extra probes that confirm a state change) per normal probe
-/// interval.
+/// By default, rechecks (the extra probes that confirm a state change) run this many times as often
+/// as normal probes.
 const RECHECKS_PER_INTERVAL: u32 = 4;
 
 /// Lower bound on the result of [`Fleet::lookback`].
 const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
 
-/// Converts settings to rules, using the built-in defaults for any that are unset.
+/// Builds the rules for evaluating a target from its `settings`, using the built-in default for
+/// each setting that is unset.
 pub(super) fn rules(settings: Settings, want: Want) -> Rules {
     let defaults = Rules::default();
     Rules {
@@ -83,7 +84,8 @@ impl Fleet {
         lookback(self.targets.iter().map(|target| self.rules_of(target)))
     }
 
-    /// Returns the targets that `agent` probes, in file order, each with the history of its rules.
+    /// Returns the targets that `agent` probes, in fleet file order. Each target comes with the
+    /// current and past rules for evaluating its results.
     pub fn watched_by(&self, agent: &Name) -> Vec<MonitoredTarget> {
         let mut watched = Vec::new();
         for (target, entry) in self.targets_for(agent).into_iter().zip(self.probed_by(agent)) {
@@ -98,7 +100,8 @@ impl Fleet {
 }
 
 impl Catalogue {
-    /// Like [`Fleet::lookback`], but for the targets and rules that applied at time `at`.
+    /// Returns how far back results must be read to determine every target's state at `at`. Unlike
+    /// [`Fleet::lookback`], this uses the targets and rules that applied at that time.
     pub(crate) fn lookback(&self, at: Wall) -> Duration {
         let existing = self.targets().filter(|target| {
             target.added() <= at && target.removed().is_none_or(|removed| at < removed)

@@ -24,13 +24,14 @@ pub struct FleetTarget {
     pub family: Family,
     pub want: Want,
     pub exchange: Exchange,
-    /// The target's own list of agents. Use [`FleetTarget::probers`] for the effective list.
+    /// The agents that the target's own entry lists, if any. Use [`FleetTarget::probers`] to get
+    /// the agents that actually probe the target.
     pub agents: Option<Vec<Name>>,
     /// The agents listed by the target's group. They probe the target unless `agents` is set.
     /// `None` if the target has no group, or its group lists no agents.
     pub group_agents: Option<Vec<Name>>,
-    /// Whether to exclude the built-in agent when this target is assigned to all agents. This is
-    /// set if the fleet file does not enable that agent.
+    /// Whether the built-in agent skips this target even if the target is assigned to all agents.
+    /// This is `true` if the fleet file does not enable the built-in agent.
     pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,

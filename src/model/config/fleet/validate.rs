@@ -18,7 +18,8 @@ const DEPENDS_MAX: usize = 16;
 /// Maps each target's name to its index in [`Fleet::targets`].
 type TargetIndex<'a> = HashMap<&'a Name, usize>;
 
-/// Validates a fleet whose individual keys were parsed successfully.
+/// Checks the fleet as a whole, for example for duplicate names. Its individual configuration keys
+/// have already been parsed.
 pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
     let mut problems = Problems::default();
     check_unique("agents", fleet.agents.iter().map(|agent| &agent.name), &mut problems);

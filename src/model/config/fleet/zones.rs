@@ -19,8 +19,8 @@ impl Fleet {
         zone.cloned().unwrap_or_default()
     }
 
-    /// If all the targets and groups that match `patterns` fall within a single group, returns that
-    /// group.
+    /// Returns the single group that contains everything that `patterns` match, or `None` if there
+    /// is no such group.
     pub(crate) fn sole_group(&self, patterns: &[Pattern]) -> Option<&Name> {
         if patterns.contains(&Pattern::any()) {
             return None;
@@ -40,7 +40,8 @@ impl Fleet {
         if groups.len() == 1 { groups[0] } else { None }
     }
 
-    /// Returns the zone for the part of the fleet that `patterns` select.
+    /// Returns the time zone for the targets that `patterns` select. This is their group's zone if
+    /// they are all in one group that has a zone, and the fleet's zone otherwise.
     pub(crate) fn zone_for(&self, patterns: &[Pattern]) -> Zone {
         self.zone_of(self.sole_group(patterns))
     }

@@ -136,14 +136,16 @@ impl Preset {
     pub(crate) fn has_literal_credentials(&self) -> bool {
         let mut headers = self.http.headers.iter();
         let password = self.http.password.as_ref().map(Template::source);
-        // If there is no password, check the user name instead, because it may be a token.
+        // If there is no password, treat the user name as the secret, because it may be an access
+        // token.
         let login =
             password.or(self.user.as_deref()).and_then(|text| text.parse::<Template>().ok());
         (self.is_http() && login.is_some_and(|secret| !secret.has_variables()))
             || headers.any(|header| is_credential(header) && !header.value.has_variables())
     }
 
-    /// Converts an HTTP preset to a check. If a variable is missing or invalid, the check is disabled.
+    /// Builds an `HttpCheck` from these settings. If a header refers to an environment variable
+    /// that is missing or invalid, the check is marked as disabled.
     pub(super) fn to_http_check(
         &self,
         server_name: Option<String>,

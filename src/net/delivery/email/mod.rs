@@ -11,7 +11,8 @@ use crate::model::alert::{MailSettings, Mailbox, Notification, is_atom_char};
 
 /// The recommended maximum length of a line (RFC 5322, section 2.1.1).
 const LINE_LEN_MAX: usize = 78;
-/// Maximum length of a line that has encoded words or is quoted-printable (RFC 2045, RFC 2047).
+/// Maximum length of a quoted-printable line (RFC 2045), or of a header line that contains encoded
+/// words (RFC 2047).
 const ENCODED_LINE_LEN_MAX: usize = 76;
 /// Maximum number of bytes of text in one RFC 2047 encoded word, before base64 encoding. The limit
 /// lets the word fit on the same line as `Subject: `.

@@ -57,7 +57,8 @@ enum OptionalTls {
 
 /// The reason why a session ended without a delivery.
 enum SessionError {
-    /// An optional TLS handshake failed, so the mail can be sent on a new connection without TLS.
+    /// The TLS handshake failed, but TLS is optional, so the mail can be sent over a new,
+    /// unencrypted connection.
     OptionalTlsFailed(DeliveryError),
     Failed(DeliveryError),
 }

@@ -27,7 +27,8 @@ pub(super) struct Session {
     /// The credentials, in every encoding in which a server might echo them, so that they can be
     /// hidden when a reply is displayed.
     secrets: Vec<String>,
-    /// Whether no command is in progress, so that QUIT can be sent.
+    /// Whether the connection still works, so that QUIT can be sent. An I/O error, a malformed
+    /// reply or a failed TLS handshake clears this flag.
     is_usable: bool,
 }
 

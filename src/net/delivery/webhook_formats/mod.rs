@@ -32,8 +32,9 @@ const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// How far in the past a resolved alert's `endsAt` is set, to allow for clock skew. Alertmanager
 /// does not resolve an alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
-/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. The period is twice the
-/// interval at which a watchdog alert is resent, so the alert expires after two missed reminders.
+/// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. This is twice the
+/// interval at which a watchdog alert is resent, so the alert expires if two resends in a row fail
+/// to arrive.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
 
 const JSON: &str = "application/json";
@@ -189,7 +190,7 @@ fn chat(message: &Notification, format: ChatFormat) -> String {
 /// that count characters, since every character takes at least one unit.
 fn escape_and_truncate(text: &str, len_max: usize, escape: fn(char) -> String) -> String {
     let mut out = String::new();
-    // Reserve one unit for the ellipsis.
+    // Reserve one UTF-16 code unit for the ellipsis.
     let mut left = len_max - 1;
     for escaped in text.chars().map(escape) {
         let len = escaped.encode_utf16().count();

@@ -163,7 +163,7 @@ fn choose_outcome(
     elapsed: Duration,
     close_surplus: CloseSurplus,
 ) -> RaceOutcome {
-    // Attempts that are still running count as timed out.
+    // Record the attempts that are still running as timed out.
     for addr in tried {
         if attempts.iter().all(|attempt| attempt.addr != *addr) {
             let result = Err(io::ErrorKind::TimedOut.into());

@@ -25,7 +25,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 /// The delay before the next attempt after a failure of kind [`Retry::Hourly`].
 pub(crate) const HOURLY: Duration = Duration::from_secs(3600);
-/// The hint that is added to the error for status 407.
+/// The hint that is appended to the error message for HTTP status 407 (Proxy Authentication
+/// Required).
 pub(super) const PROXY_LOGIN_HINT: &str = "; check the user:password@ in \"proxy\"";
 
 /// Whether and how to retry a failed delivery.
@@ -166,7 +167,8 @@ pub(crate) fn connect(
     Ok(Connection::new(stream))
 }
 
-/// A server's response to a delivery. The headers and body are only read after an error status.
+/// The server's response to an HTTP request. The headers and body are read only if the status
+/// indicates an error.
 struct Receipt {
     status: u16,
     headers: Headers,
@@ -233,10 +235,12 @@ fn describe_redirect(response: &Receipt, from: &HttpUrl) -> String {
     }
 }
 
-/// Returns the retry delay that the server requested, rounded up to whole seconds, or zero.
+/// Returns the retry delay that the server requested, rounded up to whole seconds, or zero if it
+/// requested none.
 ///
 /// The delay comes from `Retry-After`, as seconds or a date (RFC 9110, section 10.2.3), or from the
-/// `retry_after` field that Discord and Telegram put in the JSON body. The longest one wins.
+/// `retry_after` field that Discord and Telegram put in the JSON body. If there are several values,
+/// the longest is used.
 fn pause(response: &Receipt, now: Wall) -> Duration {
     let mut delay = None;
     if let Some(value) = response.headers.get("retry-after") {

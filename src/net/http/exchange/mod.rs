@@ -86,8 +86,9 @@ pub(crate) fn send<'c>(
 ) -> Result<Response<ConnectionReader<'c>>, ExchangeError> {
     let sent = connection.send(&request.to_bytes());
     let reader = ConnectionReader { connection, buffer: Vec::new(), consumed: 0 };
-    // Prefer a response or an explanatory TLS alert to a send error, because a server may reject a
-    // request and close the connection before reading all of it.
+    // Try to read the response even if sending failed, because a server may reject a request and
+    // close the connection before reading all of it. Its response or TLS alert is then more
+    // informative than the send error.
     match (Response::read(reader, request.method), sent) {
         (Err(ExchangeError::Receive(error)), Err(send_error)) if !is_unsupported(&error) => {
             Err(ExchangeError::Send(send_error))

@@ -59,7 +59,7 @@ pub(super) struct RequestHead {
     pub(super) expects_continue: bool,
 }
 
-/// Reads the request line and the headers. Errors are those of [`read`].
+/// Reads the request line and the headers. Returns the same errors as [`read`].
 pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<Reply>> {
     let mut budget = HEAD_BYTES_MAX;
     let mut line = Vec::new();
@@ -83,7 +83,7 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
 }
 
 impl RequestHead {
-    /// Reads the body and completes the request. Errors are those of [`read`].
+    /// Reads the body and returns the complete request. Fails in the same way as [`read`].
     pub(super) fn read_body(
         self,
         source: &mut dyn BufRead,
@@ -223,9 +223,9 @@ impl Request {
         self.header("sec-fetch-site").map_or(is_likely, |site| site != "none")
     }
 
-    /// Returns whether the request comes from a page on another site, which could embed the
-    /// response or measure its timing. Following a link doesn't count, because it opens a separate
-    /// document.
+    /// Returns whether the request was made by a page on another site, which could embed the
+    /// response or measure its timing. Returns `false` if the user followed a link, because that
+    /// opens a separate document.
     pub fn is_cross_site_embed(&self) -> bool {
         let site = self.header("sec-fetch-site");
         matches!(site, Some("cross-site" | "same-site"))

@@ -19,12 +19,14 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 
-/// Maximum number of concurrent connections in total, not counting the reserved ones.
+/// Maximum number of concurrent connections, not counting those reserved for previously
+/// authenticated clients.
 const CONNECTIONS_MAX: usize = 256;
 /// Number of additional connections reserved for IP addresses that have previously authenticated
 /// with the access token.
 const RESERVED_MAX: usize = 32;
-/// Maximum number of threads waiting for a slot. Further connections wait in the kernel's backlog.
+/// Maximum number of threads that wait for a free connection slot. Further connections stay in the
+/// kernel's accept backlog.
 const WAITING_MAX: usize = 32;
 /// Maximum number of concurrent event streams.
 const STREAMS_MAX: usize = 192;
@@ -130,7 +132,8 @@ fn handle_connection(
     // Insert the status line and headers into the body's buffer, because copying a large body would
     // double its memory use.
     bytes.splice(..0, head.into_bytes());
-    // A client with the token is never evicted, however slowly it reads.
+    // Never mark a client that has the access token as idle, so that it is not evicted however
+    // slowly it reads.
     let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };
     pass.set_idle(idle_from);
     send(&mut stream, &bytes)?;

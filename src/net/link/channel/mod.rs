@@ -45,7 +45,7 @@ pub struct Channel {
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
-    /// When this side sent the handshake message that prompted the peer's hello.
+    /// When this side sent the handshake message to which the peer replied with its hello.
     pub hello_requested_at: Mono,
     /// When the peer's hello arrived. The timestamp in that hello was taken between
     /// `hello_requested_at` and this time.
@@ -137,7 +137,7 @@ impl ChannelReader {
 /// The sending half of a [`Channel`].
 pub struct ChannelWriter {
     pub stream: TcpStream,
-    /// `None` if the connection is not encrypted.
+    /// The cipher state for outgoing lines, or `None` if the connection is not encrypted.
     sealer: Option<CipherState>,
 }
 

@@ -40,7 +40,8 @@ const CONFIG_PART_BYTES: usize = 24 * 1024;
 pub const EPOCHS_MAX: usize = 256;
 /// Maximum value of a configuration's revision counter.
 pub const COUNTER_MAX: u64 = SEQ_MAX;
-/// Maximum host uptime in milliseconds, which equals the largest valid timestamp.
+/// Maximum host uptime that a message may report, in milliseconds. The limit is the same as for
+/// timestamps.
 const UP_MS_MAX: u64 = Wall::LAST.0;
 /// Maximum number of problems reported for a configuration, including the final line that counts
 /// the omitted ones.
@@ -137,12 +138,12 @@ object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 pub struct Cursor {
     pub epoch: Epoch,
     pub seq: u64,
-    /// The sequence number of the record whose checksum is `c`. The agent compares `c` with the
-    /// checksum of its own copy of that record. A mismatch shows that the agent's host was restored
-    /// from a snapshot.
+    /// The sequence number of the record whose checksum is in the field `c`. The agent compares
+    /// that checksum with its own copy of the record. A mismatch shows that the agent's host was
+    /// restored from a snapshot.
     pub record: Option<u64>,
-    /// The checksum of `record`, or `None` if the manager no longer has the record because it was
-    /// dropped or summarised.
+    /// The checksum of the record whose sequence number is `record`, or `None` if the manager has
+    /// dropped or summarised that record.
     pub c: Option<String>,
 }
 
@@ -165,18 +166,20 @@ pub struct Status {
     /// The entries of `epochs` that branched off from an earlier epoch when the host was restored
     /// from a snapshot.
     pub forks: Vec<Fork>,
-    /// A record whose checksum the agent requests from the manager. The agent compares it with its
-    /// own to find where their records diverge after a snapshot restore.
+    /// The position of a record whose checksum the agent wants from the manager. After its host is
+    /// restored from a snapshot, the agent compares checksums to find where its records and the
+    /// manager's diverge.
     pub compare: Option<Cursor>,
     pub revision: Option<Revision>,
     /// The error that currently prevents the agent from writing to disk, if any.
     pub trouble: Option<String>,
-    /// When the agent's own network went down. It is 0 if the network is up, and `None` if the
-    /// network's state is unknown.
+    /// When the agent's own network went down. `Some(Wall(0))` means that the network is up, and
+    /// `None` that its state is unknown.
     pub offline: Option<Wall>,
     /// The state of the agent's LAN and internet connection. Older agents do not send this field.
     pub path: Option<PathState>,
-    /// The number of targets whose host names can't be resolved, including the targets in `stale`.
+    /// The number of targets whose host names can't be resolved. This includes the targets that are
+    /// still probed at cached addresses (`stale`).
     pub unresolved: u64,
     /// The targets whose names can't be resolved but that are still probed at cached addresses. At
     /// most `STALE_TARGETS_MAX` are listed.
@@ -219,7 +222,7 @@ pub struct TargetNow {
     pub at: Wall,
     /// The duration of the latest probe, in microseconds.
     pub us: u64,
-    /// The time at which this state was first observed in the agent's current run.
+    /// When the current agent process first saw the target in this state.
     pub since: Wall,
     pub failure: Option<(FailureKind, String)>,
 }
@@ -230,7 +233,7 @@ pub struct Offer {
     pub revision: Revision,
     /// Whether this configuration may replace one that another manager owns.
     pub take_over: bool,
-    /// Whether the text continues in the next message.
+    /// Whether the configuration text continues in the next message.
     pub more: bool,
     /// Whether the agent has been removed from the manager's fleet.
     pub leaves: bool,
@@ -279,7 +282,7 @@ pub enum Message {
     /// Sent by a manager to say where the agent should resume: the last sequence number that the
     /// manager has stored for each epoch (agent run).
     Resume(Vec<Cursor>),
-    /// From a manager: all records up to `seq` are stored durably.
+    /// Sent by a manager to confirm that all records up to `seq` are stored durably.
     Ack {
         epoch: Epoch,
         seq: u64,
@@ -295,8 +298,8 @@ pub enum Message {
     Config(Offer),
     /// From an agent: this configuration has been saved and is now active.
     Applied(Revision),
-    /// From an agent: the configuration that the manager sent was rejected, and `current` remains
-    /// active.
+    /// Sent by an agent that has rejected the manager's configuration. The revision `current`
+    /// remains active.
     Rejected {
         hash: ContentHash,
         problems: Vec<String>,

@@ -21,9 +21,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Maximum age at which cached addresses are used immediately, with any refresh done in the
 /// background. If they are older, the caller waits for a new lookup.
 const RECENT_FOR: Duration = Duration::from_secs(300);
-/// How long lookups must keep failing before cached addresses count as stale. A failure can take up
-/// to [`FRESH_FOR`] to be noticed, so addresses go stale about half a minute after the name server
-/// fails.
+/// How long lookups must keep failing before cached addresses are considered stale. It can take up
+/// to [`FRESH_FOR`] for the first lookup to fail, so in total, addresses become stale about half a
+/// minute after the name server goes down.
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// How long a lookup may be pending before it counts as failing.
 const HANGING_AFTER: Duration = Duration::from_secs(3);
@@ -33,7 +33,8 @@ const ADDRS_MAX: usize = 32;
 
 /// The prefix that the standard library adds to the text of `gai_strerror`.
 const STD_PREFIX: &str = "failed to lookup address information: ";
-/// The texts of `EAI_NONAME` and `EAI_NODATA`, whose numbers the standard library does not expose.
+/// The error messages for `EAI_NONAME` and `EAI_NODATA`. These errors are recognised by their text
+/// because the standard library does not expose their codes.
 const NEGATIVE_TEXTS: [(&str, &str); 8] = [
     ("name or service not known", NO_NAME), // glibc
     ("name does not resolve", NO_NAME),     // musl, FreeBSD 14
@@ -133,7 +134,7 @@ impl CachedName {
         !self.is_pending() && self.finished_at.is_none_or(|at| now.since(at) >= pause)
     }
 
-    /// Returns whether the latest answer had addresses.
+    /// Returns whether the latest DNS answer contained any addresses.
     pub fn has_addrs(&self) -> bool {
         matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
     }
@@ -165,8 +166,8 @@ impl CachedName {
         self.has_addrs() && (still_failed || still_hangs)
     }
 
-    /// Disregards the lookup failures so far, so that only failures from `now` on can make the
-    /// cached addresses stale.
+    /// Forgets earlier lookup failures. Cached addresses become stale when lookups keep failing,
+    /// but only failures from `now` on will count towards that.
     pub(super) fn disregard_failures(&mut self, now: Mono) {
         self.unanswered_since = if self.is_pending() { Some(now) } else { None };
     }
@@ -201,12 +202,13 @@ impl CachedName {
     /// Returns the cached addresses, preferred ones first.
     ///
     /// `since` is when the caller began to wait for the lookup. A "no such name" answer that
-    /// arrived before then is valid only if it is recent and the name server has given it twice.
+    /// arrived before `since` is ignored, unless it is recent and the name server has given it
+    /// twice.
     ///
     /// # Errors
     ///
-    /// Fails if there are no addresses. The error is [`FailureKind::Dns`] if there is a valid "no
-    /// such name" answer, and [`FailureKind::Local`] otherwise.
+    /// Fails if there are no addresses. The error is [`FailureKind::Dns`] if a "no such name"
+    /// answer applies, and [`FailureKind::Local`] otherwise.
     pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (FailureKind, String)> {
         match &self.answer {
             Some((DnsAnswer::Addrs(ips), _)) => {
@@ -228,12 +230,12 @@ impl CachedName {
         }
     }
 
-    /// Returns whether a cached "no such name" answer is valid for a caller that began to wait at
-    /// `since`.
+    /// Returns whether a cached "no such name" answer is recent enough for a caller that began
+    /// waiting at `since`.
     ///
-    /// Normally, the answer must have arrived at or after `since`. An earlier answer is also
-    /// accepted if it is recent and the name server has given it twice. Otherwise, a name server
-    /// that is slower than the probe's timeout could never report that a name no longer exists.
+    /// Normally, the answer must have arrived at or after `since`. A slightly older answer is also
+    /// accepted if the name server has given it twice. Without this exception, a name server that
+    /// is slower than the probe's timeout could never report that a name no longer exists.
     fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
         let Some(finished_at) = self.finished_at else { return false };
         let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;

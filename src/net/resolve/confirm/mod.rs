@@ -45,8 +45,8 @@ pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
             }
             let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
             if config.has_records(host, &TIMEOUTS)? {
-                // The name server has records for the name, so the error was wrong. Retry the
-                // system lookup, because the server may have only just recovered.
+                // The name server has records for `host`, so the "no such name" error was wrong.
+                // Retry the system lookup, because the server may have only just recovered.
                 return system_lookup(host);
             }
             Err(error)
@@ -148,7 +148,8 @@ impl ResolverConfig {
         Ok(false)
     }
 
-    /// Returns the first NOERROR or NXDOMAIN reply, or any reply if `accept_errors` is set.
+    /// Sends `query` to the name servers in turn, and returns the first NOERROR or NXDOMAIN reply.
+    /// If `accept_errors` is set, returns the first reply of any kind.
     fn ask_servers(
         &self,
         query: &Query,

@@ -16,7 +16,8 @@ enum Group {
     Retries,
 }
 
-/// A lookup that may run now. It must be passed to [`LookupQueue::finish`] afterwards.
+/// Permission to run one DNS lookup. Pass the ticket to [`LookupQueue::finish`] when the lookup
+/// ends.
 #[derive(Debug, Clone)]
 pub(super) struct Ticket {
     pub(super) host: Box<str>,

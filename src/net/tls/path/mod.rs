@@ -121,7 +121,7 @@ fn next_entry<'a>(list: &mut Bytes<'a>, is_tls13: bool) -> Option<&'a [u8]> {
 struct PathSearch<'s, 'a> {
     sent: &'s [X509<'a>],
     authorities: &'s [X509<'s>],
-    /// The number of signatures that may still be verified.
+    /// How many more signature verifications this search may perform.
     budget: usize,
     best: Option<CertPath>,
 }
@@ -150,8 +150,9 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
             }
             match self.verify(issuer, &last) {
                 None => trust = trust.min(Trust::Unsupported),
-                // Ignore this signature mismatch, because unrelated self-signed certificates often
-                // share a name such as `localhost`.
+                // Ignore a signature mismatch if the certificate is self-issued. The candidate
+                // issuer may be unrelated, because self-signed certificates often share a name such
+                // as `localhost`.
                 Some(false) if is_self_issued => {}
                 Some(false) => trust = trust.min(Trust::OtherKey),
                 Some(true) => {
@@ -178,8 +179,8 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
         issuer.has_issued(other)
     }
 
-    /// Records a finished path if it is the best so far. Paths are ranked by trust, and then by
-    /// latest expiry.
+    /// Stores a complete certification path if it is the best one found so far. Paths are ranked by
+    /// trust, with ties going to the one that expires last.
     fn record_path(&mut self, path: &[X509<'_>], trust: Trust, authority: [Wall; 2]) {
         let from = path.iter().map(|certificate| certificate.from).max().unwrap_or_default();
         let until = path.iter().map(|certificate| certificate.until).min().unwrap_or_default();

@@ -76,7 +76,8 @@ fn max_path_len(certificate: &X509<'_>) -> Option<usize> {
     }))
 }
 
-/// Returns whether the certificate may act as a CA with `below` intermediates under it.
+/// Returns whether the certificate may act as a CA. `below` is the number of intermediate
+/// certificates under it in the chain.
 fn may_sign(certificate: &X509<'_>, below: usize) -> bool {
     if certificate.is_first_version {
         return certificate.issuer == certificate.subject;
@@ -146,7 +147,7 @@ fn permits(authority: &X509<'_>, certificate: &X509<'_>) -> bool {
         let permitted: Vec<Option<bool>> = trees(0xa0, kind).map(is_below).collect();
         let excluded: Vec<Option<bool>> = trees(0xa1, kind).map(is_below).collect();
         let is_permitted = permitted.is_empty() || permitted.contains(&Some(true));
-        // Reject a name that cannot be compared with a constraint.
+        // Reject the name if any constraint can't be evaluated for it (`None`).
         let is_unambiguous = !permitted.contains(&None) && !excluded.contains(&None);
         is_unambiguous && is_permitted && !excluded.contains(&Some(true))
     })

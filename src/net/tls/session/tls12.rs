@@ -53,8 +53,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         })
     }
 
-    /// Reads the server's remaining plaintext messages. Returns the shared secret and the client's
-    /// reply.
+    /// Performs the key exchange by reading the server's messages up to ServerHelloDone. Returns
+    /// the shared secret and the handshake messages to send in reply.
     fn exchange(&mut self, randoms: [&[u8]; 2]) -> io::Result<(Vec<u8>, Vec<u8>)> {
         let exchange = self.expect(SERVER_KEY_EXCHANGE)?;
         let damaged = || protocol_error("the server's key exchange is damaged");

@@ -25,8 +25,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// How far the wall clock must shift before the saved state is corrected to match. The value that
-/// is corrected is the time at which the wait for the job's next check-in began.
+/// The largest wall clock adjustment that is ignored. After a larger one, the saved time at which
+/// the wait for the next check-in began is shifted to match.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -63,11 +63,11 @@ words! {
     /// How overdue the job's next check-in is, if at all.
     pub enum Phase {
         Early = "early",
-        /// The check-in is overdue, but the grace time has not run out yet. This process was
-        /// listening when the check-in became due.
+        /// The check-in is overdue, but the grace period has not expired yet. Unlike with
+        /// `Excused`, this process was listening when the check-in became due.
         Late = "late",
-        /// The check-in is overdue, but the job is not blamed, because this process was not
-        /// listening when the check-in became due.
+        /// The check-in is overdue, but this is not held against the job, because this process was
+        /// not accepting check-ins when it was due.
         Excused = "excused",
         Missed = "missed",
     }
@@ -94,8 +94,8 @@ pub(super) struct Tracker {
     /// When the wait for the job's next check-in started, on the monotonic clock. If the wait began
     /// before the agent restarted, this is the time at which the saved state was loaded.
     steady_since: Mono,
-    /// Whether the wait for the job's next check-in began before the agent restarted, in which case
-    /// it must be timed with the wall clock.
+    /// Whether the current wait for a check-in began before the agent restarted. If so, its length
+    /// must be measured with the wall clock.
     is_restored: bool,
     /// How long the tracker had been waiting for a check-in at the previous poll, or `None` before
     /// this process's first poll.
@@ -157,8 +157,9 @@ impl Tracker {
         self.has_news |= !was_up || check_in != CheckIn::Success;
     }
 
-    /// Advances to `now` and returns the failure to record, or `None` if the target is up.
-    /// `has_listener` must be set if this process accepts HTTP requests.
+    /// Advances the tracker to `now` and returns the failure to record, or `None` if the target is
+    /// up. `has_listener` says whether this process accepts HTTP requests, and so can receive
+    /// check-ins.
     pub fn poll(&mut self, has_listener: bool, now: Moment) -> Option<Failure> {
         self.advance(has_listener, now);
         self.has_news = false;
@@ -247,8 +248,9 @@ impl Tracker {
         }
     }
 
-    /// Corrects the saved start of the heartbeat's period after the wall clock was changed, so that
-    /// the deadline stays the same if the agent restarts.
+    /// Shifts the saved time at which the wait for the next check-in began, if the wall clock has
+    /// been changed. This keeps the deadline the same if the agent restarts. `age` is how long the
+    /// wait has lasted so far.
     fn follow_wall_clock(&mut self, age: Duration, now: Moment) {
         let since = now.wall.before(age);
         let error = Duration::from_millis(since.0.abs_diff(self.state.since.0));

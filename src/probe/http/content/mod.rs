@@ -1,8 +1,8 @@
-//! Examines the body of a response for the check's `body`, `body_absent` and `json`.
+//! Tests an HTTP response body against the check's `body`, `body_absent` and `json` settings.
 //!
-//! Text is searched while the body arrives, and reading stops as soon as the outcome is certain. Only
-//! JSON is kept in memory. A body that can't be read, because it is compressed, too large or in an
-//! unknown character set, makes the result unknown rather than down.
+//! Text is searched as the body arrives, and reading stops as soon as the outcome is certain. Only
+//! JSON is kept in memory. If a body is compressed, too large or in an unknown character set, the
+//! result is unknown rather than down.
 
 mod charset;
 mod search;
@@ -49,7 +49,7 @@ fn too_large(limit: usize) -> ContentError {
     unknown(&format!("it is larger than {}", format_size(limit as u64)))
 }
 
-/// A search for text in each encoding that the body may have.
+/// Searches a response body for a string, in every character encoding that the body might use.
 struct TextSearch<'a> {
     text: &'a str,
     encodings: Vec<StreamSearch>,
@@ -132,9 +132,9 @@ pub(super) fn examine<S: BufRead>(
         _ => Ok(()),
     };
     match charset {
-        // If the character set is unsupported, text may be present but go unmatched because it is
-        // encoded differently. Neither a failed check nor the absence of forbidden text can then be
-        // trusted, so report the result as unknown.
+        // With an unsupported character set, the search may miss text that is present but encoded
+        // differently. Report the result as unknown if that could have affected it: if the check
+        // failed, or if it passed because forbidden text was not found.
         Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
             Err(unknown(&format!("its character set is {}", redact(check, &name))))
         }

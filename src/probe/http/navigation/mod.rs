@@ -56,7 +56,8 @@ impl Obstacle {
     }
 }
 
-/// The identity of a request. If the same request is sent twice, the site has a redirect loop.
+/// The properties that distinguish one request from another. They are used to detect redirect
+/// loops, in which the same request would be sent twice.
 #[derive(PartialEq)]
 struct SentRequest {
     url: HttpUrl,
@@ -64,12 +65,12 @@ struct SentRequest {
     cookies: Vec<Vec<u8>>,
 }
 
-/// The position of a probe in a chain of redirects.
+/// Tracks a probe's progress through a chain of HTTP redirects.
 pub(super) struct Navigation<'a> {
     target: &'a Target,
     check: &'a HttpCheck,
     start: HttpUrl,
-    /// The URL after the latest redirect, or `None` before the first.
+    /// The URL that the latest redirect pointed to, or `None` if there has been no redirect.
     redirected: Option<HttpUrl>,
     /// Whether a redirect has turned the request into a GET without a body.
     is_rewritten: bool,
@@ -103,7 +104,8 @@ impl<'a> Navigation<'a> {
         self.redirected.as_ref().unwrap_or(&self.start)
     }
 
-    /// Returns the host names that refer to the target's own server.
+    /// Returns the names by which the target's server is known: the host in its address, its
+    /// `server_name`, and the host in the first URL.
     fn own_names(&self) -> [Host; 3] {
         let address = &self.target.address.host;
         let server_name = self.check.server_name.as_deref().map_or(address.clone(), Host::from);
@@ -334,8 +336,8 @@ impl<'a> Navigation<'a> {
         Err(failure)
     }
 
-    /// Like [`Navigation::explain`], but for a failed check of the response body. If that response
-    /// was itself a redirect, its status is added to the text too.
+    /// Like [`Navigation::explain`], but for a failed check of the response body. If the response
+    /// has a redirect status, that status is also added to the failure's message.
     pub(super) fn explain_content(&self, status: u16, mut failure: Failure) -> Failure {
         if status / 100 == 3 {
             failure.text += &format!(" (the response is {})", describe_status(status));

@@ -41,7 +41,7 @@ pub struct ScriptRunner<'s> {
     /// The deadline for the whole script.
     deadline: Mono,
     step_started: Mono,
-    /// Received bytes that `http` has not decoded yet.
+    /// Received bytes that the HTTP response decoder has not processed yet.
     undecoded: Vec<u8>,
     http: ResponseDecoder,
     /// Decoded bytes that no earlier step has consumed.
@@ -268,8 +268,9 @@ fn expected_statuses(expect: &Expect) -> Option<String> {
             codes.push(format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii())));
         }
     }
-    // The HTTP preset has two patterns per status, one for HTTP/1.1 and one for HTTP/1.0. Any other
-    // count means that the step expects something else.
+    // The HTTP preset generates two patterns per status code, one for HTTP/1.1 and one for
+    // HTTP/1.0. With any other number of patterns, the step expects more than a status line, so
+    // return `None`.
     if codes.is_empty() || !expect.anywhere.is_empty() || expect.start.len() != 2 * codes.len() {
         return None;
     }

@@ -18,7 +18,7 @@ const JUMP_MS: u64 = 500;
 pub const STEP_SETTLE_TIME: Duration = Duration::from_secs(300);
 /// The start of 2025. A clock that shows an earlier time is assumed never to have been set.
 pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
-/// How far a clock may lag behind the last persisted timestamp and still be trusted.
+/// How far the host's clock may be behind the last saved timestamp at startup and still be trusted.
 const BEHIND_MAX: Duration = Duration::from_secs(60);
 /// The minimum increase in [`Reading::slept_ms`] that counts as the host having been suspended.
 const SLEPT_MS_MIN: u64 = 2_000;
@@ -42,10 +42,10 @@ impl Reading {
 /// A wall clock that is derived from the monotonic clock and an offset.
 #[derive(Debug)]
 pub struct SteadyClock {
-    /// This clock's time at monotonic time 0, in milliseconds.
+    /// The wall time that corresponds to a monotonic clock reading of 0, in Unix milliseconds.
     zero_ms: i64,
-    /// The time that the host's clock must reach before it is trusted. This is `None` unless that
-    /// clock appears never to have been set.
+    /// If the host's clock appears never to have been set, the time that it must reach before it is
+    /// trusted. `None` otherwise.
     unset_until: Option<Wall>,
     /// A jump in the host's clock that has not been applied to this clock yet. Holds the host's
     /// [`Reading::zero_ms`] after the jump, and the time at which the jump was first seen.

@@ -79,9 +79,9 @@ mod system {
             return UnixDatagram::unbound()
                 .map_or(true, |socket| socket.connect(dir.join(LOCK)).is_ok());
         }
-        // There is no socket file, so the abstract socket is the only lock. Its name contains the
-        // device and inode numbers of the locked directory, so check that `dir` still has the same
-        // ones.
+        // Without a socket file, the only lock is the socket in Linux's abstract namespace. Its
+        // name contains the locked directory's device and inode numbers, so check that they still
+        // match those of `dir`.
         let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
         let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
         abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)
@@ -154,9 +154,9 @@ mod system {
     /// A lock on a directory, which is released when dropped.
     pub type DirLock = File;
 
-    /// Returns whether `held` still locks the directory at the path `dir`. It may not, for example
-    /// if the disk has been unmounted. This is always true on Windows, where a disk that is in use
-    /// cannot be unmounted.
+    /// Returns whether `held` is still the lock of the directory at `dir`. This can stop being true
+    /// if, for example, the disk is unmounted. Always returns `true` on Windows, where a disk that
+    /// is in use cannot be unmounted.
     pub fn still_locks(held: &DirLock, dir: &Path) -> bool {
         #[cfg(unix)]
         {

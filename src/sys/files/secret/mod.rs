@@ -27,8 +27,8 @@ pub fn random_secret() -> Result<[u8; SECRET_LEN]> {
 }
 
 /// Reads a secret from the random device at `path`, or falls back to the standard library's
-/// randomness if the device is missing. Non-Unix systems always use the fallback, because any user
-/// could create a file at that path there.
+/// randomness if the device is missing. On non-Unix systems the fallback is always used, because
+/// any user could create a file at `path`.
 fn from_device(path: &Path) -> Result<[u8; SECRET_LEN]> {
     if cfg!(not(unix)) || !exists(path) {
         return from_threads();
@@ -143,8 +143,11 @@ pub enum KeyHolder {
 }
 
 impl KeyHolder {
-    /// Checks that this side of the connection is allowed to use `keys`. On a manager, also derives
-    /// the agent's keys from any master keys.
+    /// Returns the keys to use for a connection between an agent and a manager. On a manager, this
+    /// derives the agent's keys from any master keys.
+    ///
+    /// Fails if an agent is given a master key, or if a manager is given the key of a different
+    /// agent.
     fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
         let shown = path.display();
         match (self, keys.first().map(|key| key.agent.as_ref())) {

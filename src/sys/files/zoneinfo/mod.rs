@@ -103,8 +103,8 @@ fn system_zone() -> Option<Zone> {
         let Some(zone) = zone_from_setting(String::from_utf8_lossy(&setting).trim()) else {
             continue;
         };
-        // The stored zone name can be out of date, so use it only if that zone matches the
-        // machine's zone file.
+        // The zone name in this file can be out of date, so use it only if its rules match those in
+        // the system's `localtime` file, or if that file is unreadable.
         let is_current = content
             .as_ref()
             .is_none_or(|content| Zone::from_tzif(zone.name(), content).as_ref() == Some(&zone));

@@ -29,10 +29,11 @@ use crate::model::{Name, Sample, Wall};
 use crate::sys::files::{self, disk};
 use crate::sys::log;
 
-/// An interval between two results counts as a pause in probing if it is more than this many times
+/// A gap between two results is treated as a pause in probing if it is longer than this multiple of
 /// the average interval.
 const PAUSE_FACTOR: u64 = 3;
-/// Compaction must shrink a segment to less than this fraction of its size to be worthwhile.
+/// Compaction is worthwhile only if it shrinks a segment to less than this fraction of its size,
+/// given as `(numerator, denominator)`.
 const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 
 /// Returns the compacted content of a segment, or `None` if it is unreadable or would shrink too
@@ -117,7 +118,7 @@ struct Window {
     from: Wall,
     kept: Vec<Piece>,
     rows: Vec<(Name, Vec<(Wall, u64)>)>,
-    /// Maps each target to the entry of `rows` that holds its current series of successful results.
+    /// For each target, the index in `rows` of its current series of successful results.
     series_index: HashMap<Name, usize>,
     /// For each target, the number of times that a failure has ended a series of successful
     /// results.
@@ -150,8 +151,8 @@ impl<'u> Compactor<'u> {
         let is_in_flight = self.in_flight.iter().any(|part| part.contains(span.seq));
         match Record::parse(line).map(|record| record.body) {
             Ok(Body::Result(sample)) => {
-                // Don't summarise the first ping or DNS reply after a failure. The manager counts
-                // the preceding unanswered requests as lost packets only when it sees this reply.
+                // Don't summarise the first ping or DNS reply after a failure. The manager needs to
+                // see that reply to count the preceding unanswered requests as lost packets.
                 let reveals_loss =
                     sample.lost_datagrams().is_some() && self.failing.contains(&sample.target);
                 self.track_failure(&sample);
@@ -175,8 +176,8 @@ impl<'u> Compactor<'u> {
     /// Tracks whether a target is failing. A failure ends the target's current series of successes,
     /// so that the next success starts a new summary entry.
     ///
-    /// To save space, an isolated failure does this only until the target has had `self.singles`
-    /// series ended in the current time window. After that, it takes two failures in a row.
+    /// Each entry takes space. So once failures have ended `self.singles` of a target's series in
+    /// the current time window, only two consecutive failures end another one.
     fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
@@ -237,9 +238,9 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // Write one summary line per batch of statistics. Each line uses up a sequence
-                    // number from the results that it replaces. There are always enough numbers,
-                    // because there are no more batches than results.
+                    // Write one summary line per batch of statistics. Each line needs a sequence
+                    // number, and reuses one from the results that are being replaced. The numbers
+                    // can't run out, because there are never more batches than results.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;

@@ -167,8 +167,8 @@ impl Link {
         if has_left {
             self.end_after_leaving("it has stopped probing");
         }
-        // Wake the sending thread. If a fleet edit was undone while its configuration was in
-        // flight, the earlier configuration must now be sent again.
+        // Wake the sending thread, because it may have to send another configuration now. This
+        // happens if a fleet edit was undone while the edited configuration was in flight.
         self.notifier.notify();
         self.publish();
     }

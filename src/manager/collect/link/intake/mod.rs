@@ -30,7 +30,7 @@ const RATE_WINDOW: Duration = Duration::from_secs(10);
 /// Maximum number of runs (one per start of the agent) that an agent may list in one session. This
 /// is roughly how many fit in the agent's on-disk spool.
 const RUNS_MAX: usize = 16_384;
-/// Maximum size of a batch of records, in lines and in bytes.
+/// Maximum number of records in a batch. `BATCH_BYTES` also limits the batch's size in bytes.
 const BATCH_LINES: usize = 256;
 const BATCH_BYTES: usize = 256 * 1024;
 /// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
@@ -47,7 +47,7 @@ pub(super) struct Intake {
     epoch: Option<Epoch>,
     /// The epochs (runs of the agent) that the agent has reported in this session.
     listed: HashSet<Epoch>,
-    /// The current batch of records, and their serialized lines.
+    /// The current batch of records. `lines` holds the same records in serialized form.
     batch: Vec<Record>,
     lines: String,
     /// When the next fsync is due.
@@ -183,8 +183,9 @@ impl Intake {
 
     /// Passes the current batch of records on for evaluation, and queues it for storage.
     pub(super) fn flush(&mut self) {
-        // Drop the batch if this link is stopped, because another link may be writing to the
-        // history. The agent will resend the unacknowledged records.
+        // Don't store the batch if this `Link` has been stopped, because another one may now be
+        // writing to the agent's history. Nothing is lost, since the agent resends unacknowledged
+        // records.
         if self.batch.is_empty() || self.link.is_stopped() {
             return;
         }
@@ -250,8 +251,8 @@ impl Intake {
         if self.sync_at.is_none_or(|at| now < at) {
             return;
         }
-        // Flush the pending batch first, so that this fsync covers it and it is acknowledged
-        // sooner.
+        // Write out the pending batch of records first, so that this fsync covers them and they can
+        // be acknowledged sooner.
         self.flush();
         if self.store.try_begin_sync() {
             self.sync_at = None;
@@ -272,8 +273,9 @@ impl Intake {
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);
             if let Some(current) = status.epochs.last() {
-                // Use the last evaluated sequence number as a lower bound, because an agent that
-                // was restored from a snapshot may report a lower one than it has already sent.
+                // Don't let the agent's last sequence number fall below that of the last record
+                // evaluated here. An agent that was restored from a snapshot may report a lower
+                // number than it has already sent.
                 let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
                 let current = EpochRange { last: current.last.max(evaluated), ..*current };
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
@@ -283,9 +285,9 @@ impl Intake {
             }
             is_first
         });
-        // Once the agent has been told where to resume sending its current run, never mark that
-        // run's records as lost. Doing so would write a gap record that takes up their sequence
-        // numbers. The agent wouldn't learn of the gap, and would reuse those numbers for new
+        // Once we have told the agent where to resume sending its current run, never mark records
+        // of that run as lost. Marking them writes a gap record that occupies their sequence
+        // numbers. The agent wouldn't know about the gap, and would reuse those numbers for new
         // records.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
@@ -308,8 +310,8 @@ fn damaged(damage: impl Display) -> Error {
 }
 
 impl Link {
-    /// Allows the records of `epoch` after `seq`, the agent's latest sequence number, to be
-    /// evaluated again.
+    /// Moves the evaluation position in `epoch` back to `seq`, the agent's latest sequence number,
+    /// so that records with higher numbers are evaluated again.
     ///
     /// An agent that was restored from a snapshot reuses sequence numbers. Normally, a comparison
     /// with the stored history reveals this, and the agent starts a new epoch. That comparison is
@@ -322,9 +324,10 @@ impl Link {
         self.manager.board().rewind(&self.name, epoch, seq);
     }
 
-    /// Returns whether another manager has replaced the agent's configuration. Always returns false
-    /// with `--take-over`, so that two managers with that option don't overwrite each other's
-    /// configuration forever.
+    /// Returns whether another manager has replaced the agent's configuration.
+    ///
+    /// Always returns `false` if this manager was started with `--take-over`. Otherwise, two
+    /// managers with that option would overwrite each other's configuration forever.
     pub(super) fn is_replaced(&self, applied: Option<&Revision>) -> bool {
         !self.manager.options.take_over
             && applied.is_some_and(|revision| revision.owner != self.manager.identity.id)
@@ -332,8 +335,10 @@ impl Link {
 }
 
 impl Inner {
-    /// Copies the status from an agent's keepalive into the link's state, and returns whether it is
-    /// the first of the session. `is_replaced` means that another manager has configured the agent.
+    /// Copies the status from an agent's keepalive into the link's state. Returns `true` if this is
+    /// the session's first keepalive.
+    ///
+    /// `is_replaced` is `true` if another manager has replaced our configuration on the agent.
     pub(super) fn apply_status(&mut self, status: &Status, is_replaced: bool, now: Wall) -> bool {
         if let Some(live) = &mut self.session {
             live.last_keepalive = clock::mono();
@@ -345,9 +350,11 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // When the agent's active configuration changes, resend ours in two cases. If the agent
-        // rejected ours earlier, it may accept it now. If another manager has replaced ours, we
-        // expect a rejection, but that rejection tells us the other manager's name.
+        // If the agent's active configuration has changed, resend ours in two cases:
+        //
+        // - The agent rejected ours earlier, and may accept it now.
+        // - Another manager has replaced ours. We expect a rejection, but it will tell us that
+        //   manager's name.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);

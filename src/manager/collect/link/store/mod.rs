@@ -27,7 +27,7 @@ use crate::sys::journal::SyncJob;
 const TEST_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const TEST_WRITE_BYTES: usize = 64 * 1024;
 
-/// An inventory of the records that an agent is known to hold.
+/// The ranges of records that an agent is known to have in its spool.
 pub(super) struct HeldRecords {
     ranges: Vec<EpochRange>,
     /// The number of the agent's records that the manager has not stored yet.
@@ -39,14 +39,15 @@ pub(super) struct Store {
     session: u64,
     id: Id,
     history: HistorySlot,
-    /// The disk error and the time of the next test write. Nothing is stored while this is set.
+    /// If the disk is failing, the error and the time of the next test write. No records are stored
+    /// while this is `Some`.
     trouble: Mutex<Option<(Error, Mono)>>,
     /// Whether an fsync is queued or running.
     is_syncing: AtomicBool,
 }
 
 impl Store {
-    /// Creates the store for a new session, and queues the opening of its history.
+    /// Creates the store for a new session, and queues a job that opens the agent's history.
     pub fn open(link: &Arc<Link>) -> Arc<Store> {
         let (session, id) = link.with(|inner| (inner.sessions, inner.state.id.unwrap_or(Id(0))));
         let store = Arc::new(Store {
@@ -85,7 +86,7 @@ impl Store {
         }
     }
 
-    /// Returns whether this is still the link's latest session.
+    /// Returns whether this store belongs to the most recent session with the agent.
     fn is_current(&self) -> bool {
         lock(&self.link.inner).sessions == self.session
     }
@@ -134,7 +135,7 @@ impl Store {
             let unstored = &mut inner.shown.unstored;
             unstored.get_or_insert_with(|| format!("since {since}: {error}"));
         });
-        // Save as much as the failing disk still accepts.
+        // Close the history, after a best-effort attempt to save it to the failing disk.
         let history = lock(&self.history).take();
         if let Some(mut history) = history {
             let _ = history.store().and(history.save_runs());
@@ -212,8 +213,8 @@ impl Store {
     fn acknowledge(&self, job: Option<Arc<SyncJob>>) -> Result<()> {
         if let Some(job) = &job {
             let began = clock::mono();
-            // Run the fsync without the lock, because it can take seconds. `end_sync` checks the
-            // result later.
+            // Run the fsync before locking the history, because it can take seconds. The result can
+            // be ignored here, because `end_sync` checks it later.
             let _ = job.run();
             lock(&self.link.inner).sync_took = clock::mono().since(began);
         }
@@ -246,8 +247,8 @@ impl Store {
     /// session, because the agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
         if self.retry_at().is_none() {
-            // Write and sync the remaining records. This also detects the failure of an fsync that
-            // was still running.
+            // Write and sync the remaining records. If an earlier fsync is still in progress and
+            // fails, this reports that error too.
             let stored = self.with_history(|history| history.store().and(history.save_runs()));
             if let Err(error) = stored {
                 self.handle_disk_error(&error);
@@ -256,10 +257,10 @@ impl Store {
         Ok(())
     }
 
-    /// Compares the agent's spool with the stored history. For each run in `new`, tells the agent
-    /// from which record to resume sending.
+    /// Compares the records in the agent's spool with those that the manager has stored. For each
+    /// agent run in `new`, tells the agent where to resume sending.
     ///
-    /// `new` holds the runs that the agent has just listed for the first time, and those that it
+    /// `new` holds the runs that the agent has just reported for the first time, and those that it
     /// has asked about.
     pub fn compare(
         &self,
@@ -294,8 +295,10 @@ impl Store {
 }
 
 impl Inner {
-    /// Returns the record ranges that the agent reports now, merged with those that it reported
-    /// earlier. This fallback is used when a disk error prevents comparing the ranges with the
+    /// Returns the ranges of records that the agent holds according to `status`, merged with the
+    /// ranges that it reported earlier.
+    ///
+    /// This is the fallback for when a disk error prevents comparing the reported ranges with the
     /// stored history.
     fn last_account(&self, status: &Status) -> HeldRecords {
         let mut held = self.state.announced_epochs.clone();

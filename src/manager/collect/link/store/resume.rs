@@ -9,16 +9,17 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of runs per agent that the manager keeps tracking even though the latest
-/// keepalive doesn't list them. A keepalive omits some runs if the agent has too many to list.
+/// Maximum number of an agent's runs that the manager keeps tracking although they are missing from
+/// the latest keepalive. Runs can be missing because a keepalive has room for only a limited
+/// number.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
     /// Marks records as lost if the agent previously reported having them, but has since dropped
     /// them without delivering them.
     ///
-    /// The run given in `continuing` is exempt, because the agent may still write records with
-    /// those sequence numbers.
+    /// Records of the agent run `continuing` are not marked, because the agent may still write
+    /// records with those sequence numbers.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -67,13 +68,13 @@ impl Store {
         Ok(HeldRecords { ranges, to_fetch })
     }
 
-    /// Tells the agent where to resume each run in `new`, by sending the sequence number of the
-    /// last record that the manager has stored.
+    /// Tells the agent where to resume sending records. For each agent run in `new`, the message
+    /// gives the sequence number of the last record that the manager has stored.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
         let announced = self.link.announced_epochs();
-        // Set `distrusts_disk` in advance, so that it stays set if reading the resume positions
-        // fails. While it is set, a successful fsync doesn't prove that earlier records reached the
-        // disk.
+        // `distrusts_disk` means that a successful fsync doesn't prove that earlier records reached
+        // the disk. Set it before reading the resume positions, so that it stays set if the read
+        // fails.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
         let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
@@ -90,8 +91,8 @@ impl Store {
             }
             Err(error) => {
                 self.handle_disk_error(&error);
-                // After a disk error, no record is known to be durable, so have the agent resend
-                // every run from its start.
+                // After a disk error, we can't be sure that any record was stored, so ask the agent
+                // to resend each of its runs from the start.
                 new.iter().map(|range| (range.epoch, 0).into()).collect()
             }
         };
@@ -101,10 +102,13 @@ impl Store {
 
 /// Returns the position from which the agent should resume sending the records in `range`.
 ///
-/// The cursor's `record` field lets the agent detect whether it was restored from a snapshot. If
-/// the agent once reported a later record than either side has now, the field holds that record's
-/// sequence number. Otherwise it identifies a record that both sides should have, and the cursor
-/// includes the manager's checksum of it.
+/// The cursor's `record` field is a sequence number that lets the agent detect whether it was
+/// restored from a snapshot:
+///
+/// - If the agent once reported a record that is newer than any that it or the manager has now,
+///   `record` refers to that record.
+/// - Otherwise, `record` refers to a record that both should have, and the cursor includes the
+///   checksum of the manager's copy.
 fn resume_cursor(
     history: &mut History,
     range: &EpochRange,

@@ -121,7 +121,8 @@ impl Report {
                 .push(target);
         }
 
-        // Include a group's totals even if all of its targets have since moved to other groups.
+        // Add an entry for every group, so that a group's totals are shown even if all of its
+        // targets have since moved to other groups.
         for (group, _) in &self.groups {
             by_group.entry((false, Some(group))).or_default();
         }

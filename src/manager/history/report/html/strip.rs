@@ -12,7 +12,8 @@ use crate::model::maintenance::Span;
 /// Maximum number of days in a chart of uptime bars. If the period is longer, only its last days
 /// are drawn.
 const DAYS_MAX: usize = 366;
-/// Minimum number of days that a chart has room for, so that a short period doesn't get huge bars.
+/// A chart is laid out for at least this many days, so that the bars of a short period are not too
+/// wide.
 const POSITIONS_MIN: usize = 14;
 /// Maximum number of date labels above the uptime bars.
 const LABELS_MAX: usize = 5;
@@ -84,7 +85,7 @@ impl Bar {
     }
 }
 
-/// The local days for which a report shows uptime bars.
+/// The calendar days, in local time, for which a report shows uptime bars.
 pub(super) struct Calendar {
     days: Vec<(Date, Span)>,
     rule: UnobservedRule,
@@ -165,7 +166,7 @@ impl Calendar {
     }
 }
 
-/// Formats the list that explains the bars.
+/// Formats the HTML legend that explains each style of bar.
 pub(super) fn legend() -> String {
     let mut items = String::new();
     for bar in Bar::ALL {

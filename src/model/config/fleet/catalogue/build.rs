@@ -52,8 +52,8 @@ impl Catalogue {
         let mut catalogue = Catalogue::default();
         let first_stamp = entries.first().map(|entry| entry.stamp);
         for (entry, at) in entries.iter().zip(dates(&entries, now)) {
-            // Nothing is known about the time before the first edit, so assume that the first
-            // edit's settings also applied then.
+            // The settings from before the first recorded edit of the fleet are unknown, so
+            // backdate that edit's settings to time zero.
             let settings_from = if Some(entry.stamp) == first_stamp { Wall(0) } else { at };
             catalogue.apply(entry, at, settings_from);
         }
@@ -171,8 +171,8 @@ impl Catalogue {
         versions.filter(move |version| version.group.as_ref() == Some(group))
     }
 
-    /// Prepends the history of the target `earlier` to the history of the target `into`. Only the
-    /// history from before `into` was added is used.
+    /// Merges two targets by prepending the history of `earlier` to that of `into`. Any of
+    /// `earlier`'s history from after `into` was added is discarded.
     fn merge(&mut self, earlier: TargetId, into: TargetId) {
         let Some(&index) = self.by_id.get(&earlier) else { return };
         let Some(later) = self.by_id(into).filter(|later| later.id != self.targets[index].id)
@@ -211,8 +211,8 @@ impl Catalogue {
             }
         }
 
-        // Sort the targets by their priority for keeping a shared name: the target that is still in
-        // the fleet comes first, then the most recently removed one.
+        // If several targets have had the same name, only the first in this order keeps it. Put the
+        // target that is still in the fleet first, followed by the most recently removed one.
         let mut order: Vec<usize> = (0..self.targets.len()).collect();
         order.sort_by_key(|index| Reverse((self.targets[*index].latest().span.until, *index)));
         let forgotten = forgotten_label();
@@ -230,8 +230,8 @@ impl Catalogue {
         }
     }
 
-    /// Computes the rules that applied to each target over time. Targets whose own (not inherited)
-    /// settings are identical and have never changed share one copy of the rules.
+    /// Computes the rules that applied to each target over time. Targets share one copy of the
+    /// rules if their own (non-inherited) settings are identical and have never changed.
     fn derive_rules(&mut self) {
         let mut cache = RulesCache::new(&self.defaults);
         let mut shared = HashMap::new();
@@ -250,9 +250,9 @@ impl Catalogue {
 
 /// Returns the time at which each entry takes effect, adjusted so that the times never decrease.
 ///
-/// If an entry is dated after `now`, the clock was set back after it was written, so it is already
-/// in effect. It takes the time of the next entry that isn't in the future, or `now` if there is
-/// none.
+/// An entry that is dated after `now` is already in effect, because the clock must have been set
+/// back since it was written. Such an entry is given the time of the next entry that isn't in the
+/// future, or `now` if there is none.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;
@@ -296,7 +296,8 @@ impl OwnSettings {
 struct RulesCache<'c> {
     defaults: &'c [(Wall, Settings)],
     by_settings: HashMap<OwnSettings, Dated<Arc<Rules>>>,
-    /// Equal rules share one allocation, so they can be compared by address.
+    /// One shared allocation for each distinct `Rules` value, so that rules can be compared by
+    /// pointer.
     interned: HashMap<Rules, Arc<Rules>>,
 }
 
@@ -305,9 +306,8 @@ impl<'c> RulesCache<'c> {
         RulesCache { defaults, by_settings: HashMap::new(), interned: HashMap::new() }
     }
 
-    /// Returns the history of the rules for a target whose own settings are always `own`. There is
-    /// one entry for each version of the fleet's defaults, with the time at which that version took
-    /// effect.
+    /// Returns the rules that result from combining a target's `own` settings with each version of
+    /// the fleet's defaults. Each entry includes the time at which that version took effect.
     fn dated(&mut self, own: OwnSettings) -> &Dated<Arc<Rules>> {
         self.by_settings.entry(own).or_insert_with(|| {
             let mut dated = Vec::new();
@@ -343,7 +343,8 @@ pub(super) fn forgotten_label() -> Name {
     FORGOTTEN.parse().expect("the label is a valid name")
 }
 
-/// Returns a name such as `nas.former` or `nas.former2`, for a target whose own name is taken.
+/// Returns an unused name for a target whose own name is taken, by adding a suffix: `nas` becomes
+/// `nas.former`, `nas.former2` and so on.
 pub(crate) fn former_name(name: &Name, is_taken: impl Fn(&Name) -> bool) -> Name {
     let mut suffix = ".former".to_string();
     let mut number = 1u64;

@@ -56,8 +56,8 @@ pub(super) struct Entry {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Change {
-    /// Marks the point from which the catalogue records which agents probe each target. Any earlier
-    /// entries were migrated from an older release.
+    /// Marks where the catalogue began to record which agents probe each target. Entries before
+    /// this marker were migrated from an older release, which didn't record that.
     Started,
     /// A target was added, changed or added again.
     Target(TargetId, TargetState),
@@ -93,8 +93,8 @@ pub(super) enum Change {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Membership {
     pub anchors: Vec<TargetId>,
-    /// Whether this is the built-in agent, added automatically although the fleet file doesn't
-    /// enable it. Such an agent does not probe the targets that are assigned to all agents.
+    /// Whether this is the manager's built-in agent and was added implicitly, without being enabled
+    /// in the fleet file. If so, targets that are assigned to "all agents" are not assigned to it.
     pub is_implied: bool,
 }
 
@@ -106,8 +106,8 @@ pub(super) struct TargetState {
     pub traits: Arc<Traits>,
 }
 
-/// The properties that many targets have in common. Targets with equal properties share one
-/// allocation.
+/// The target settings that tend to be the same for many targets, such as the group and the
+/// assigned agents. Targets with equal settings share one allocation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Traits {
     /// The target's group, as named in the fleet file at the time. A later rename of the group
@@ -165,8 +165,8 @@ impl Entry {
     /// Parses one line of the catalogue file.
     ///
     /// Most lines describe a target, and end with the same properties (`Traits`: group, agents,
-    /// settings and so on) as an earlier line. Those are reused and only the start of the line is
-    /// parsed, which is several times faster.
+    /// settings and so on) as an earlier line. For such a line, the properties are taken from
+    /// `interner` and only the start of the line is parsed, which is several times faster.
     pub fn parse(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
         let Some(target) = TargetLine::split(line) else {
             return Entry::parse_json(line, interner);

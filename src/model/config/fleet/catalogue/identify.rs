@@ -39,8 +39,8 @@ pub(super) struct Identities<'c> {
 }
 
 impl<'c> Identities<'c> {
-    /// Identifies the fleet's target at `index` as the catalogue's target `known`, unless either of
-    /// them has already been matched.
+    /// Records that the target at `index` in the fleet file is the same target as `known`, which is
+    /// from the fleet's history. Does nothing if either one has already been matched.
     fn assign(&mut self, index: usize, known: &'c CatalogueTarget) {
         if self.known[index].is_none() && self.taken.insert(known.id) {
             self.known[index] = Some(known);
@@ -87,9 +87,9 @@ impl Catalogue {
         fleet: &'f Fleet,
         names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
-        // A target that is renamed a second time may still carry the `was` key (previous name) from
-        // its first rename, which must not be mistaken for a new rename. To detect this, collect
-        // the `was` values of the targets whose names disappear in this edit.
+        // When a target is renamed a second time, its `was` key (previous name) may be left over
+        // from the first rename, and must not be mistaken for a new rename. To recognise leftover
+        // values, collect the `was` values of the targets whose names disappear in this edit.
         let leaving =
             self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
         let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
@@ -100,9 +100,9 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // If two targets swap names and later swap them back, the `was` key (previous name)
-            // under each name stays the same, so the second swap doesn't look like a new rename.
-            // Detect it by comparing what the targets probe.
+            // A target's `was` key gives its previous name. If two targets swap names and later
+            // swap back, each name keeps the same `was` value, so the second swap doesn't look like
+            // a new rename. Detect it by comparing the targets' addresses and checks instead.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -157,8 +157,8 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            // Skip a target whose `was` key is set to its current name. Users do this to declare
-            // that the target was not renamed.
+            // Don't try to detect a rename if the target's `was` key (its former name) equals its
+            // current name. Users set it that way to declare that the target was not renamed.
             let is_undecided =
                 identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
@@ -191,9 +191,8 @@ impl Catalogue {
         })
     }
 
-    /// Returns the most recently removed target that `target` may be restoring. It must have had
-    /// the same name, address and group, and its list of agents must have started with the same
-    /// agent.
+    /// Returns the removed target that `target` appears to re-add: the most recently removed one
+    /// with the same name, address, group and first listed agent.
     fn readded(&self, target: &FleetTarget) -> Option<&CatalogueTarget> {
         let removed = self.removed_named(&target.name);
         removed.filter(|known| self.is_readded(known, target)).max_by_key(|known| known.removed())
@@ -268,15 +267,14 @@ pub(super) struct GroupChange<'a> {
     pub is_at_same_site: bool,
 }
 
-/// Returns the old and new names of the groups that an edit renamed.
+/// Returns the old and new names of the groups that a fleet file edit renamed.
 ///
 /// A group counts as renamed if all of these hold:
 /// - `is_gone` returns true for the group.
 /// - All of its remaining targets moved to one group, for which `is_new` returns true.
 /// - The new group received no targets from any other group.
-///
-/// However, if every target also changed its address or agents, the targets are considered to have
-/// moved to another site.
+/// - At least one of the targets kept its address and one of its agents. Otherwise, the targets are
+///   considered to have moved to another site.
 pub(super) fn renamed_groups<'a>(
     changes: &[GroupChange<'a>],
     is_gone: impl Fn(&Name) -> bool,

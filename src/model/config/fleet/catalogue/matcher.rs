@@ -30,7 +30,7 @@ use crate::model::{ByName, Epoch, Name, Wall};
 /// the address is needed to tell them apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
-/// The names that one machine has had in the fleet, each with the period in which it applied.
+/// The names that one agent has had in the fleet, each with the period in which it had that name.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AgentNames(Vec<(Span, Name)>);
 
@@ -46,8 +46,8 @@ impl AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
         for (reconnected, name) in former {
-            // Stop using the old name at the time when it was removed from the fleet, even if the
-            // agent reconnected under its new name only later.
+            // End the old name's period when the agent reconnected under its next name, or when the
+            // old name was removed from the fleet, whichever came first.
             let presence = catalogue
                 .presence(&name)
                 .map(|(span, _)| span)
@@ -71,7 +71,7 @@ pub(crate) enum Match<'c> {
     Target(&'c CatalogueTarget),
     /// The record's data was removed with `remove --with-data`, and must not be shown anywhere.
     Forgotten,
-    /// The record belongs to no target.
+    /// The record doesn't belong to any target.
     Unassigned,
 }
 
@@ -98,7 +98,7 @@ enum Outcome {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
-    /// When the agent was given this target, if known.
+    /// When the target was assigned to the agent, if known.
     pub since: Option<Wall>,
 }
 
@@ -112,11 +112,12 @@ type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 struct Slot {
     name: Name,
     probing: Probing,
-    /// Whether `probing` may be outdated. This is set when there is a gap in the records, because a
-    /// missing record may have started or ended the probing of this target.
+    /// Whether the `probing` field may be outdated. This is set after a gap in the agent's records,
+    /// because one of the missing records may have said that the agent started or stopped probing
+    /// this target.
     is_doubtful: bool,
-    /// The lookup result for records from before the first entry in `later`, or for all records if
-    /// `later` is empty.
+    /// The lookup result for records that predate every entry in `later`. If `later` is empty, it
+    /// applies to all records.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -139,14 +140,14 @@ pub(crate) struct Matcher {
     agent: AgentNames,
     slots: Vec<Slot>,
     slot_indexes: ByName<usize>,
-    /// The index in `slots` of the latest record's target. It is cached to avoid repeated lookups
-    /// of the same name in `slot_indexes`.
+    /// The index in `slots` of the most recent record's target. It saves a lookup in `slot_indexes`
+    /// when the same name is requested again.
     latest_slot: usize,
     /// The agent run (`Epoch`) and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// If the latest record is a `began` record (the start of probing a target), this holds its
-    /// time and the cache entry that it replaced. The old entry is still needed to find the target
-    /// of summarised results from before that time.
+    /// If the latest record is a `began` record, which marks the start of probing a target: the
+    /// record's time, and the cache entry that it replaced. The old entry is needed to match
+    /// summarised results from before that time to their target.
     replaced: Option<(Wall, Slot)>,
     /// Whether the latest record is a summary. A summary covers a period of time, so it can include
     /// results for a target whose `began` record (written when probing starts) comes later in the
@@ -198,11 +199,10 @@ impl Matcher {
 
     /// Processes the next record. `at` is the record's time on the manager's clock.
     ///
-    /// A target's address is normally taken from the `began` record that the agent wrote when it
-    /// started probing the target. The caller may have started reading after that record. In that
-    /// case, `recall` is called to find it, but only if the address is needed to tell which target
-    /// is meant. If it isn't needed, the address is taken from the target's configuration at around
-    /// `at`.
+    /// The address that an agent probes for a target normally comes from the `began` record, which
+    /// the agent writes when it starts probing the target. If the caller started reading after that
+    /// record, the address is taken from the target's configuration at around `at`. If that leaves
+    /// it unclear which target is meant, `recall` is called to find the `began` record.
     pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
         if !self.continues(epoch, record) {
             for slot in &mut self.slots {
@@ -232,7 +232,7 @@ impl Matcher {
         }
     }
 
-    /// Looks up the target that a record with this target name and time belongs to.
+    /// Looks up the target that a record belongs to, given the record's target name and time.
     pub fn find(&self, name: &Name, at: Wall) -> Match<'_> {
         let replaced =
             self.replaced.as_ref().filter(|(until, slot)| at < *until && slot.name == *name);
@@ -277,9 +277,11 @@ impl Matcher {
         latest.or_else(|| Some(&self.slots[*self.slot_indexes.get(name)?]))
     }
 
-    /// Ensures that the cache has an up-to-date entry (`Slot`) for the target name `name`. Building
-    /// an entry requires the target's address, which is inferred from the catalogue, or looked up
-    /// with `recall` if the catalogue is ambiguous.
+    /// Creates or refreshes the cache entry for the target called `name`.
+    ///
+    /// The entry needs the address that the agent was probing. This is normally inferred from the
+    /// catalogue (the history of fleet changes). If the catalogue is ambiguous, `recall` is called
+    /// to look it up.
     fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
         if let Some(&index) = self.slot_indexes.get(name) {
             self.latest_slot = index;
@@ -299,9 +301,8 @@ impl Matcher {
         self.store(slot);
     }
 
-    /// Records the address that the agent probes for the target called `name`. `since` is when it
-    /// began probing. If `since` is `None` and the address is unchanged, the previous start time is
-    /// kept.
+    /// Records that the agent probes the target `name` at `address`, starting at time `since`. If
+    /// `since` is `None` and the address is unchanged, the previous start time is kept.
     fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
         let known = self.slot(name).filter(|slot| slot.probing.address == *address);
         let since = since.or(known.and_then(|slot| slot.probing.since));
@@ -322,9 +323,11 @@ impl Matcher {
         }
     }
 
-    /// Collects the periods in which a target called `name` was assigned to this agent, whatever
-    /// its address. Older releases didn't record assignments, so all time before the catalogue was
-    /// created counts as assigned.
+    /// Collects the periods in which any target called `name` was assigned to this agent,
+    /// regardless of the target's address.
+    ///
+    /// Older releases didn't record assignments, so a target is assumed to have been assigned to
+    /// this agent at any time before the catalogue was created.
     fn assignments(&self, name: &Name) -> Assignments<'_> {
         let catalogue = &*self.catalogue;
         let migrated = Span { from: Wall(0), until: catalogue.started() };
@@ -378,15 +381,15 @@ struct Assignments<'m> {
 }
 
 impl<'m> Assignments<'m> {
-    /// Returns the latest period of assignment to the agent that began at or before `at`. If there
-    /// is none, returns the earliest period.
+    /// Of the periods in which a target with this name was assigned to the agent, returns the
+    /// latest one that began at or before `at`. If they all began later, returns the earliest one.
     fn nearest(&self, at: Wall) -> Option<&Assignment<'m>> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
-    /// Returns whether a result at time `at` might belong to another of the periods in which a
-    /// target with this name was assigned to the agent, rather than to `nearest`. If so, the caller
-    /// needs the probed address to tell them apart.
+    /// Returns whether a result at time `at` might belong to an assignment other than `nearest`. An
+    /// assignment is a period in which a target with this name was assigned to the agent. If the
+    /// result is ambiguous, the caller must use the probed address to pick the right assignment.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
@@ -396,8 +399,8 @@ impl<'m> Assignments<'m> {
         may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
     }
 
-    /// Precomputes which target a record with this `name` belongs to, for each period of time.
-    /// Matching a record then takes only one lookup.
+    /// Builds a table that maps a record's time to the target that was meant by `name` at that
+    /// time. Finding a record's target then takes only one lookup.
     fn slot(&self, name: &Name, probing: Probing) -> Slot {
         // Collect the periods of all assignments and target configurations. The mapping from record
         // time to target can only change where one of these periods starts or ends.
@@ -458,10 +461,11 @@ impl<'m> Assignments<'m> {
         }
     }
 
-    /// Finds the target for a record that predates the catalogue. The candidates are the targets
-    /// that have the record's target name and were migrated from an older release.
+    /// Finds the target for a record that is older than the catalogue. The candidates are the
+    /// targets that were migrated from an older release and have the name given in the record.
     ///
-    /// Their addresses at that time may be unknown, so the address only serves as a tie-breaker.
+    /// The addresses that the candidates had at the time of the record may be unknown, so the
+    /// address serves only as a tie-breaker.
     fn migrated_outcome(&self, probing: &Probing, at: Wall) -> Option<Outcome> {
         let catalogue = &self.matcher.catalogue;
         if !catalogue.predates(at) {

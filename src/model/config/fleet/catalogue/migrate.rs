@@ -23,7 +23,8 @@ use crate::model::config::{
 use crate::model::maintenance::Maintenance;
 use crate::model::{Name, Wall};
 
-/// One line of `fleet.edits`. It holds the old values that one edit replaced.
+/// One line of the legacy `fleet.edits` file. It holds the values that the fleet had before one
+/// edit.
 #[derive(Debug, Clone, PartialEq, Default)]
 struct Edit {
     until: Wall,
@@ -160,8 +161,8 @@ impl<'f> FleetState<'f> {
         state
     }
 
-    /// Creates a target with no settings yet, makes it the current holder of `name`, and returns
-    /// its ID.
+    /// Creates a target that has no settings yet, and returns its ID. From now on, `name` refers to
+    /// this target.
     fn add_holder(&mut self, name: &Name, stamp: Wall) -> TargetId {
         let id = TargetId::derive(name, stamp);
         self.holders.insert(name.clone(), self.targets.len());
@@ -182,7 +183,7 @@ impl<'f> FleetState<'f> {
         state_of(target, self.interner.intern(traits))
     }
 
-    /// Goes back to the state before `edit`, and returns the changes that the edit made.
+    /// Reverts `self` to the state before `edit`, and returns the changes that the edit made.
     fn undo(&mut self, edit: &Edit, earlier: &[Edit], stamp: Wall) -> Vec<Change> {
         // The new states of the targets that the edit changed, by index.
         let mut after = BTreeMap::new();
@@ -236,8 +237,9 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // If another target has taken over the old name, assume that this edit created that
-            // target, because two targets can't have had the name at once.
+            // If another target now has the renamed target's old name, assume that this edit
+            // created that other target. It can't have existed under that name earlier, because
+            // names are unique.
             if let Some(successor) = self.holders.remove(was) {
                 after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
@@ -293,7 +295,7 @@ impl<'f> FleetState<'f> {
             && self.fleet.groups.iter().all(|defined| defined.name != *group)
     }
 
-    /// Returns the changes that build this state from an empty fleet.
+    /// Returns the changes that would turn an empty fleet into this one.
     fn into_changes(self) -> Vec<Change> {
         let mut changes = vec![Change::Defaults(Box::new(self.defaults))];
         for group in self.fleet.groups.iter().filter(|group| !group.agents.is_empty()) {

@@ -56,22 +56,25 @@ pub struct Catalogue {
     /// The time since which the catalogue has recorded which agents probe each target. Earlier
     /// entries were migrated from an older release.
     started: Option<Wall>,
-    /// The range of system clock readings in which the entries' effective times remain valid. An
-    /// entry that is dated in the future, because the clock was set back, is given an earlier
-    /// effective time. The times must therefore be recomputed whenever the clock crosses an entry's
-    /// date.
+    /// The range of system clock values for which the entries' effective times are valid.
+    ///
+    /// If the clock is set back, an entry's date can be in the future, and the entry is then
+    /// treated as taking effect earlier. The effective times must therefore be recomputed whenever
+    /// the clock crosses an entry's date.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
     /// The index in `targets` for each ID. Merged targets share an index.
     by_id: HashMap<TargetId, usize>,
-    /// Maps each name to the indexes of all targets that have ever had it. The keys also include
-    /// each target's `label`, which is its name with a suffix if one is needed to make it unique.
+    /// Maps each name to the indexes of all targets that have ever had that name. Targets are also
+    /// indexed by their `label`, which is the name plus any suffix that is needed to make it
+    /// unique.
     by_name: ByName<Vec<usize>>,
     defaults: Dated<Settings>,
     /// The agents of each group.
     groups: HashMap<Name, Dated<Vec<Name>>>,
-    /// The state of each agent, which is `None` while the agent is not in the fleet.
+    /// The history of each agent's membership in the fleet. `None` marks a period in which the
+    /// agent was not a member.
     agents: BTreeMap<Name, Dated<Option<Membership>>>,
     /// All maintenance windows, by number.
     windows: BTreeMap<u64, ListedWindow>,
@@ -88,8 +91,8 @@ impl PartialEq for Catalogue {
 }
 
 impl Fleet {
-    /// Returns the fleet's catalogue of changes. If the fleet was parsed without a data directory,
-    /// the catalogue treats it as never having changed.
+    /// Returns the catalogue, which is the log of changes to the fleet. If the fleet was parsed
+    /// without a data directory, returns a catalogue in which the fleet has never changed.
     pub(crate) fn catalogue(&self) -> Arc<Catalogue> {
         if !self.catalogue.is_empty() {
             return Arc::clone(&self.catalogue);
@@ -127,14 +130,16 @@ impl Catalogue {
         at < self.started()
     }
 
-    /// Returns whether `target` was already in the fleet when the catalogue was created during an
-    /// upgrade from an older release. Such a target is assumed to predate the catalogue.
+    /// Returns whether `target` was already in the fleet when an upgrade from an older release
+    /// created the catalogue (the history of changes to the fleet). Such a target is assumed to be
+    /// older than the catalogue.
     pub(crate) fn was_migrated(&self, target: &CatalogueTarget) -> bool {
         self.predates(target.added())
             && self.started.is_none_or(|at| target.lifetime().contains(at))
     }
 
-    /// Returns the time since which the catalogue has recorded which agents probe each target.
+    /// Returns when the catalogue (the history of fleet changes) began recording which agents probe
+    /// each target.
     pub(crate) fn started(&self) -> Wall {
         self.started.unwrap_or(NEVER)
     }
@@ -153,8 +158,8 @@ impl Catalogue {
         })
     }
 
-    /// Iterates over all current and removed targets, except those that were removed with their
-    /// data.
+    /// Iterates over all current and removed targets, except those that were removed with `remove
+    /// --with-data`.
     pub(crate) fn targets(&self) -> impl DoubleEndedIterator<Item = &CatalogueTarget> {
         self.targets.iter().filter(|target| !target.is_forgotten())
     }
@@ -168,19 +173,20 @@ impl Catalogue {
         Some(&self.targets[*self.by_id.get(&id)?])
     }
 
-    /// Returns the target that has this name in the fleet now.
+    /// Returns the target that is currently called `name`, or `None` if the fleet has no such
+    /// target. Removed targets are not returned.
     pub(crate) fn listed(&self, name: &Name) -> Option<&CatalogueTarget> {
         self.get(name).filter(|target| target.is_listed())
     }
 
-    /// Iterates over the targets that have ever been called `name`. This includes a target whose
-    /// label (its name plus any suffix needed to make it unique) is `name`.
+    /// Iterates over the targets that have ever been called `name`, or whose unique label is
+    /// `name`. A label is the target's name, plus a suffix if another target has taken that name.
     fn named(&self, name: &Name) -> impl Iterator<Item = &CatalogueTarget> + use<'_> {
         self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
     }
 
-    /// Returns the last target to have been given `name`, considering only edits up to and
-    /// including `stamp`.
+    /// Returns the target that was most recently given `name`, ignoring fleet file edits made after
+    /// the time `stamp`.
     pub(crate) fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
         let versions = self.versions_named(name).filter(|(_, version)| version.stamp <= stamp);
         let latest = versions.max_by_key(|(_, version)| (version.stamp, version.span.until));
@@ -261,8 +267,8 @@ impl Catalogue {
         ids.iter().filter_map(|id| Some(&self.by_id(*id)?.label))
     }
 
-    /// Returns the agents that `target` may have been assigned to. [`Catalogue::assigned`] has the
-    /// exact periods.
+    /// Returns a superset of the agents that `target` has ever been assigned to. Use
+    /// [`Catalogue::assigned`] to find out whether and when an agent was really assigned.
     pub(crate) fn candidate_agents<'c>(
         &'c self,
         target: &'c CatalogueTarget,

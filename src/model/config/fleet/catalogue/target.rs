@@ -14,13 +14,13 @@ use crate::model::{Name, Rules, Versioned, Wall, Want};
 pub(super) struct Version {
     /// The period in which the target had this configuration.
     pub span: Span,
-    /// The timestamp of the edit that introduced this configuration, which also identifies that
-    /// edit.
+    /// The timestamp of the fleet file edit that introduced this configuration. The timestamp also
+    /// serves as the edit's ID.
     pub stamp: Wall,
     pub state: TargetState,
-    /// The group under which this period's results are reported. It differs from the group in
-    /// `state` if that group was later renamed, or if the target had no group yet and joined one
-    /// later.
+    /// The group under which the results from this version of the target are reported. It differs
+    /// from the group in `state` if that group was later renamed, or if the target had no group at
+    /// the time and joined one later.
     pub group: Option<Name>,
     pub is_forgotten: bool,
 }
@@ -41,8 +41,8 @@ impl CatalogueTarget {
         self.versions.last().expect("a target has a version")
     }
 
-    /// Returns the target's configuration at time `at`, or its first configuration if `at` is
-    /// earlier.
+    /// Returns the target's configuration at time `at`, or its first configuration if the target
+    /// didn't exist yet.
     pub(super) fn version_at(&self, at: Wall) -> &Version {
         // Most lookups are for recent times, so try the latest version before searching.
         if self.latest().span.from <= at {
@@ -110,8 +110,8 @@ impl CatalogueTarget {
         &self.last_remembered().state.name
     }
 
-    /// Returns the last configuration that the target had in `group`, or its latest configuration
-    /// if it was never in that group.
+    /// Returns the target's last configuration while it was a member of `group`. Falls back to its
+    /// latest configuration if it was never a member.
     fn last_in(&self, group: Option<&Name>) -> &Version {
         let version = self.remembered().rfind(|version| version.group.as_ref() == group);
         version.unwrap_or(self.last_remembered())
@@ -122,8 +122,8 @@ impl CatalogueTarget {
         &self.last_in(group).state.name
     }
 
-    /// Returns the tags that the target last had while it was a member of `group`, ignoring edits
-    /// after `until`.
+    /// Returns the target's most recent tags from its time in `group`, ignoring edits after
+    /// `until`.
     pub fn tags_in(&self, group: Option<&Name>, until: Wall) -> &[Name] {
         let in_group = || self.remembered().filter(|version| version.group.as_ref() == group);
         let version = in_group().rfind(|version| version.span.from <= until).or(in_group().next());

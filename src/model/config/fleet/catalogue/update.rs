@@ -30,8 +30,8 @@ enum Subject<'e> {
 }
 
 impl Catalogue {
-    /// Returns a catalogue that records `fleet` as the configuration from `now` on. If nothing has
-    /// changed, returns the same `Arc`.
+    /// Returns a copy of the catalogue (the history of fleet changes) in which `fleet` takes effect
+    /// at `now`. If the fleet has not changed, returns the same `Arc`.
     pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
@@ -67,7 +67,8 @@ impl Catalogue {
     }
 
     /// Returns whether the latest edit was made while the system clock was behind, and the clock
-    /// has since caught up. Such an edit has an earlier date than one of the edits before it.
+    /// has since caught up. This is detected by the edit's timestamp being earlier than that of a
+    /// preceding edit.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
@@ -76,9 +77,9 @@ impl Catalogue {
     /// Returns the catalogue with `changes` appended as one edit.
     fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
-        // If the last entries are dated before an entry that precedes them, change their dates to
-        // `now`. A host without a real-time clock may have written them before its clock was set,
-        // and the wrong dates would cause results to be discarded.
+        // If the trailing entries have older timestamps than an earlier entry, reset their
+        // timestamps to `now`. A host without a real-time clock may have written them before its
+        // clock was set, and the wrong timestamps would cause results to be discarded.
         let clocks = entries.iter().map(|entry| entry.clock);
         let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
         for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
@@ -122,8 +123,8 @@ impl Catalogue {
         latest.map_or(&[], |(_, agents)| agents)
     }
 
-    /// Returns whether a group currently has agents, or has ever had a target whose data hasn't
-    /// been hidden by `remove --with-data`.
+    /// Returns whether `group` currently has agents or has ever had a target. Targets whose data
+    /// was hidden by `remove --with-data` are ignored.
     fn has_group(&self, group: &Name) -> bool {
         !self.current_members(group).is_empty() || self.group_names().contains(group)
     }
@@ -198,11 +199,11 @@ impl Catalogue {
         diff_windows(current, &fleet.maintenance, next, changes);
     }
 
-    /// Returns a copy of the catalogue in which the following are hidden by marking them as
-    /// forgotten:
-    /// - The data of any group or removed target that matches `patterns`.
-    /// - The names of the matching groups, unless they are still in use.
-    /// - The agent, group and receiver names in `names`, unless they are still in use.
+    /// Returns a copy of the catalogue (the history of fleet changes) that hides:
+    ///
+    /// - the data of each group or removed target that matches `patterns`;
+    /// - the names of the matching groups, unless they are still in use;
+    /// - the agent, group and receiver names in `names`, unless they are still in use.
     pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
@@ -227,8 +228,8 @@ impl Catalogue {
         self.appended(changes, now)
     }
 
-    /// Returns the catalogue without the entries that only describe times before `horizon`, or
-    /// `None` if there are no such entries.
+    /// Returns a copy of the catalogue without the entries that became obsolete before the time
+    /// `horizon`, or `None` if there are no such entries.
     pub(crate) fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
         let old = dates(&self.entries, now).partition_point(|at| *at < horizon);
         let mut superseded = HashSet::new();
@@ -250,10 +251,11 @@ impl Catalogue {
         Some(Catalogue::build(entries, now))
     }
 
-    /// Returns a copy of the catalogue in which the current evaluation settings apply
-    /// retroactively, so that users can test them against old results. These settings are the
-    /// rules, dependencies, maintenance windows and each agent's `anchors` (the targets that test
-    /// its uplink).
+    /// Returns a copy of the catalogue in which the current evaluation settings also apply to the
+    /// past, so that users can test those settings against old results.
+    ///
+    /// This covers the rules, dependencies, maintenance windows and each agent's `anchors` (the
+    /// targets that test its uplink).
     pub(crate) fn with_current_rules(&self) -> Catalogue {
         let mut catalogue = self.clone();
         for target in &mut catalogue.targets {
@@ -299,8 +301,9 @@ fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     })
 }
 
-/// Appends the changes that turn the `current` maintenance windows into the `listed` ones,
-/// numbering new windows from `next`. Returns the `listed` windows with their numbers.
+/// Compares the `current` maintenance windows with those `listed` in the fleet file, and appends
+/// the differences to `changes`. New windows get consecutive IDs, starting at `next`. Returns each
+/// `listed` window with its ID.
 pub(super) fn diff_windows<'w>(
     mut current: Vec<(u64, &Maintenance)>,
     listed: &'w [Maintenance],

@@ -1,9 +1,11 @@
-//! The maintenance windows in the catalogue, and the periods in which they applied to a target.
+//! The history of the maintenance windows, and the periods in which each one applied to a target.
 //!
-//! A window applies while it is in the fleet file, and covers the targets that its patterns match
-//! at the time. A one-off window has explicit dates, so it also applies retroactively if it was
-//! added after its start. It stops applying retroactively if it is later corrected, that is,
-//! replaced by an overlapping window with the same patterns.
+//! A window applies for as long as it is in the fleet file, and covers the targets that its
+//! patterns match at the time.
+//!
+//! A one-off window has explicit dates. If it is added after its start date, it also applies
+//! retroactively. This retroactive effect is cancelled if the window is later replaced by an
+//! overlapping one with the same patterns, which is taken to be a correction.
 
 use std::collections::BTreeMap;
 use std::iter::successors;
@@ -63,7 +65,8 @@ impl Catalogue {
         }
     }
 
-    /// Returns the occurrences within `period`. At most `limit` are returned for each window.
+    /// Returns the occurrences of all maintenance windows within `period`, up to `limit` per
+    /// window.
     pub(crate) fn occurrences(&self, period: Span, limit: usize) -> Occurrences<'_> {
         let mut all = Vec::new();
         for known in self.windows.values() {
@@ -117,8 +120,9 @@ fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) 
     }
 }
 
-/// Returns the part of `era` during which the target matches the patterns of the maintenance window
-/// `known`. `era` is the period in which `target` had the configuration `version`.
+/// Returns the part of `era` in which the maintenance window `known` applies to `target`, according
+/// to the window's target patterns. `era` is the period in which the target had the configuration
+/// `version`.
 fn covered_part(
     known: &ListedWindow,
     target: &CatalogueTarget,
@@ -159,9 +163,9 @@ fn matches_afterwards(
             let group = grouped.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
-        // A target that was removed before the window was added can only be matched by a wildcard
-        // pattern. A pattern without a wildcard refers to whichever target had that name when the
-        // window was added.
+        // If the target was removed before the maintenance window was added, match it only against
+        // wildcard patterns. A literal name refers to the target that had that name when the window
+        // was added.
         pattern.matches(named.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })

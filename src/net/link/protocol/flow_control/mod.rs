@@ -15,8 +15,8 @@ use crate::model::{Epoch, Mono};
 pub const WINDOW_START: u64 = 64 * 1024;
 /// The smallest window, in bytes.
 pub const WINDOW_MIN: u64 = 16 * 1024;
-/// An acknowledgement that arrives within this time lets the send window grow. The value takes into
-/// account that a manager delays acknowledgements by up to half a second, even on a fast link.
+/// The send window may grow if an acknowledgement arrives within this time. The limit allows for
+/// the manager delaying acknowledgements by up to half a second, even on a fast link.
 pub const PROMPT_ACK: Duration = Duration::from_secs(2);
 /// An acknowledgement that takes longer than this shrinks the window.
 pub const LATE_ACK: Duration = Duration::from_secs(4);
@@ -78,7 +78,7 @@ impl SendWindow {
         self.batches.front().map(|oldest| now.since(oldest.at))
     }
 
-    /// Returns whether anything that was sent is known to have arrived.
+    /// Returns whether the peer is known to have received any data in this session.
     pub(crate) fn has_delivered(&self) -> bool {
         self.arrived > 0
     }
@@ -88,9 +88,9 @@ impl SendWindow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`], that is, after
-    /// the last record. Only records are acknowledged, so no pending acknowledgement covers these
-    /// bytes.
+    /// Returns the number of bytes sent since the last record, that is, since the last call to
+    /// [`SendWindow::mark`]. The peer only acknowledges records, so no pending acknowledgement
+    /// covers these bytes.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
     }
@@ -100,8 +100,8 @@ impl SendWindow {
         self.sent += bytes as u64;
     }
 
-    /// Notes that the data sent so far ends with record `seq`, so that an acknowledgement of that
-    /// record confirms all of the data.
+    /// Notes that record `seq` is the last thing sent so far. When the peer acknowledges that
+    /// record, all data up to this point is known to have arrived.
     pub fn mark(&mut self, epoch: Epoch, seq: u64, now: Mono) {
         let in_flight = self.sent - self.arrived;
         let last = self.batches.back_mut();
@@ -137,12 +137,13 @@ impl SendWindow {
         was_full && self.available() > 0
     }
 
-    /// Starts a window probe if one is due, and returns whether it did. The caller must then send a
-    /// request that the peer answers, and report the answer with [`SendWindow::end_probe`].
+    /// Starts a window probe if one is due, and returns whether it did. A window probe is a request
+    /// whose answer proves that all earlier data has arrived. The caller must send that request,
+    /// and call [`SendWindow::end_probe`] when the peer answers.
     ///
-    /// A manager whose disk has failed still displays the records that it receives, but doesn't
-    /// acknowledge them. Without probes, the window would stay full and the manager's view of the
-    /// targets would become stale.
+    /// This is needed because a manager whose disk has failed still displays the records that it
+    /// receives, but doesn't acknowledge them. Without window probes, the send window would stay
+    /// full and that manager would stop getting new results.
     pub(crate) fn start_probe(&mut self, now: Mono) -> bool {
         let (Some(oldest), Some(newest)) = (self.batches.front(), self.batches.back()) else {
             return false;
@@ -159,9 +160,9 @@ impl SendWindow {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };
-        // `acknowledge` takes a late acknowledgement as a sign of a slow network, and shrinks the
-        // send window. A prompt answer to the probe shows that the network did not cause the delay,
-        // so in that case restore the window.
+        // `acknowledge` shrinks the send window if an acknowledgement is late, assuming that the
+        // network is slow. A prompt answer to the window probe shows that the network did not cause
+        // the delay, so restore the window in that case.
         let window = self.window;
         self.acknowledge(batch.epoch, batch.seq, now);
         if now.since(sent_at) <= PROMPT_ACK {

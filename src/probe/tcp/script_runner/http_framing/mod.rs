@@ -22,11 +22,11 @@ enum HttpPart {
     /// The point just after an interim (1xx) response. That response is discarded when the next one
     /// starts.
     AfterInterim,
-    /// A body, with the number of bytes remaining.
+    /// Inside a body of known length. Holds the number of bytes remaining.
     Body(u64),
     /// A chunk-size line.
     Size,
-    /// A chunk's data, with the number of bytes remaining.
+    /// Inside a chunk's data. Holds the number of bytes remaining.
     Chunk(u64),
     /// The line break after a chunk's data.
     ChunkEnd,
@@ -37,11 +37,11 @@ enum HttpPart {
 /// An incremental decoder for the HTTP responses on one connection.
 #[derive(Debug, Default)]
 pub(super) struct ResponseDecoder {
-    /// For each unanswered request, whether its response has no body.
+    /// One entry per unanswered request. The entry is `true` if the response will have no body.
     pending_requests: VecDeque<bool>,
     part: HttpPart,
-    /// The header line being read. Between chunks, it instead buffers the line break and the next
-    /// chunk's size, which are withheld from the output.
+    /// The header line being read. In a chunked body, this instead buffers the framing between two
+    /// chunks (a line break and the next chunk's size), which is left out of the output.
     line: Vec<u8>,
     /// How many bytes of the current response's status line and headers have been received so far.
     head_len: usize,
@@ -100,7 +100,8 @@ impl ResponseDecoder {
         self.head_len > 0 && (self.status.is_none() || self.is_interim())
     }
 
-    /// Writes any withheld bytes to `output` at the end of input. Returns whether there were any.
+    /// Writes any incomplete line that is still buffered between chunks to `output`. Call this at
+    /// the end of the input. Returns whether anything was written.
     pub fn flush(&mut self, output: &mut Vec<u8>) -> bool {
         let has_withheld = self.is_between_chunks() && !self.line.is_empty();
         if has_withheld {
