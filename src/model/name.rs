@@ -1,6 +1,7 @@
 //! Validated names of targets, agents, groups and receivers.
 
-use std::collections::HashMap;
+use std::borrow::Borrow;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::str::FromStr;
@@ -88,14 +89,16 @@ impl Hasher for QuickHash {
         self.mix(u64::from_le_bytes(*last_word));
     }
 
+    /// Adds the terminator of a string. It is the same for every string, so it needs no mixing.
     #[inline]
     fn write_u8(&mut self, byte: u8) {
-        self.mix(byte.into());
+        self.0 ^= u64::from(byte);
     }
 
+    /// Adds the length of a slice. It is mixed together with the bytes that follow.
     #[inline]
-    fn write_usize(&mut self, number: usize) {
-        self.mix(number as u64);
+    fn write_usize(&mut self, len: usize) {
+        self.0 ^= (len as u64).rotate_right(8);
     }
 
     fn finish(&self) -> u64 {
@@ -105,7 +108,23 @@ impl Hasher for QuickHash {
 
 /// Interns names, so that the many records of a target share one allocation.
 #[derive(Debug, Default)]
-pub struct NameInterner(HashMap<Box<[u8]>, Name, BuildHasherDefault<QuickHash>>);
+pub struct NameInterner(HashSet<InternedName, BuildHasherDefault<QuickHash>>);
+
+/// A name that can be looked up by its bytes, so that the input needs no UTF-8 validation.
+#[derive(Debug, PartialEq, Eq)]
+struct InternedName(Name);
+
+impl Borrow<[u8]> for InternedName {
+    fn borrow(&self) -> &[u8] {
+        self.0.as_str().as_bytes()
+    }
+}
+
+impl Hash for InternedName {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.as_str().as_bytes().hash(state);
+    }
+}
 
 /// Maximum number of interned names. The limit is needed because an agent can send any number of
 /// distinct names.
@@ -123,12 +142,12 @@ impl NameInterner {
 
     /// Like [`NameInterner::name`], but needs no UTF-8 validation for a name that is already known.
     pub(crate) fn intern(&mut self, text: &[u8]) -> Result<Name, String> {
-        if let Some(known) = self.0.get(text) {
+        if let Some(InternedName(known)) = self.0.get(text) {
             return Ok(known.clone());
         }
         let name = Name::from_bytes(text)?;
         if self.0.len() < NAMES_SEEN_MAX {
-            self.0.insert(text.into(), name.clone());
+            self.0.insert(InternedName(name.clone()));
         }
         Ok(name)
     }
@@ -147,7 +166,7 @@ impl fmt::Display for Name {
     }
 }
 
-impl std::borrow::Borrow<str> for Name {
+impl Borrow<str> for Name {
     fn borrow(&self) -> &str {
         &self.0
     }
@@ -167,6 +186,7 @@ mod tests {
             assert_eq!(seen.name(&text).unwrap().as_str(), text);
         }
         assert_eq!(seen.0.len(), NAMES_SEEN_MAX);
-        assert_eq!(seen.name("made-up-7").unwrap().as_str(), "made-up-7");
+        let first = seen.name("made-up-7").unwrap();
+        assert!(Arc::ptr_eq(&first.0, &seen.name("made-up-7").unwrap().0));
     }
 }

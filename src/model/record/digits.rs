@@ -1,4 +1,4 @@
-//! Converts between numbers and their digits, eight bytes at a time.
+//! Reads and writes the numbers and strings in a record, eight bytes at a time.
 //!
 //! Every record has about five numbers and a checksum, so a report over a month spends much of its
 //! time here. The functions treat a `u64` as a vector of bytes, which avoids a branch per digit.
@@ -12,7 +12,7 @@ const DIGITS_MAX: usize = 19;
 
 /// Parses the decimal number at the start of `text`, and returns it with the rest of the text.
 /// Returns `None` if there are no digits, or more than 19.
-#[inline]
+#[inline(always)]
 pub(super) fn leading_u64(text: &[u8]) -> Option<(u64, &[u8])> {
     let mut number = 0u64;
     let mut len = 0;
@@ -54,6 +54,21 @@ fn leading_digits(word: u64) -> (u64, usize) {
     (value, count as usize)
 }
 
+/// Returns the position of the first double quote in `text`.
+#[inline]
+pub(super) fn find_quote(text: &[u8]) -> Option<usize> {
+    for start in (0..text.len()).step_by(8) {
+        // The XOR turns quotes into zero bytes, and subtracting 1 then sets their top bit. A borrow
+        // can only corrupt the bytes after the first quote, and those are ignored.
+        let word = first_word(&text[start..]) ^ (ONES * u64::from(b'"'));
+        let quotes = word.wrapping_sub(ONES) & !word & (ONES * 0x80);
+        if quotes != 0 {
+            return Some(start + quotes.trailing_zeros() as usize / 8);
+        }
+    }
+    None
+}
+
 /// Formats a checksum as eight lowercase hexadecimal digits.
 #[inline]
 pub(super) fn hex_digits(sum: u32) -> [u8; 8] {
@@ -84,6 +99,18 @@ mod tests {
                     let text = [digits.as_bytes(), &rest].concat();
                     assert_eq!(leading_u64(&text), expected.map(|n| (n, &rest[..])), "{text:?}");
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn the_first_quote_is_found_among_any_other_bytes() {
+        for other in (0..=u8::MAX).filter(|byte| *byte != b'"') {
+            for len in 0..20 {
+                let mut text = vec![other; len];
+                assert_eq!(find_quote(&text), None, "{text:?}");
+                text.extend([b'"', other, b'"']);
+                assert_eq!(find_quote(&text), Some(len), "{text:?}");
             }
         }
     }

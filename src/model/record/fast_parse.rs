@@ -3,6 +3,7 @@
 //! The parser accepts only the exact key order and formatting that the agent writes. For any input,
 //! it returns either the same record as the general JSON parser or `None`.
 
+use super::digits::find_quote;
 use super::{CHECKSUM_LEN, NameParser, Record, SEQ_MAX, US_MAX, leading_u64};
 use crate::model::record::Body;
 use crate::model::{Phases, Sample, Wall};
@@ -52,8 +53,7 @@ pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
 /// decoded, so the caller must reject a value that contains any.
 fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l [u8]> {
     let text = rest.strip_prefix(key)?;
-    let (text, end) = text.split_at(text.iter().position(|byte| *byte == b'"')?);
-
+    let (text, end) = text.split_at(find_quote(text)?);
     *rest = end.strip_prefix(b"\",")?;
     Some(text)
 }

@@ -12,8 +12,11 @@ const BUFFER_BYTES: usize = 4 * 1024;
 #[derive(Debug)]
 pub struct LineReader<R> {
     source: BufReader<R>,
-    /// The current line, which may be incomplete.
-    line: Vec<u8>,
+    /// The length of the current line, including its newline, if the whole line is at the start of
+    /// the read buffer. Such a line is not copied. The length is 0 if the line is in `copied`.
+    buffered_len: usize,
+    /// The current line, if it spans several reads. It may be incomplete.
+    copied: Vec<u8>,
     max: usize,
 }
 
@@ -31,7 +34,8 @@ pub enum LineEnd {
 impl<R: Read> LineReader<R> {
     /// Creates a reader for lines of at most `max` bytes, including the newline.
     pub fn new(source: R, max: usize) -> LineReader<R> {
-        LineReader { source: BufReader::with_capacity(BUFFER_BYTES, source), line: Vec::new(), max }
+        let source = BufReader::with_capacity(BUFFER_BYTES, source);
+        LineReader { source, buffered_len: 0, copied: Vec::new(), max }
     }
 
     /// Resizes the buffer to the maximum line length, so that a large input takes fewer reads.
@@ -39,7 +43,7 @@ impl<R: Read> LineReader<R> {
     /// Call this before the first read, because it discards buffered data.
     pub fn with_large_buffer(self) -> LineReader<R> {
         let source = BufReader::with_capacity(self.max, self.source.into_inner());
-        LineReader { source, ..self }
+        LineReader { source, buffered_len: 0, ..self }
     }
 
     /// Changes the length limit for subsequent lines.
@@ -54,12 +58,15 @@ impl<R: Read> LineReader<R> {
 
     /// Returns whether a complete line is buffered, so that the next read won't block.
     pub fn has_buffered_line(&self) -> bool {
-        find_newline(self.source.buffer()).is_some()
+        find_newline(&self.source.buffer()[self.buffered_len..]).is_some()
     }
 
     /// Returns the current line without its newline.
     pub fn line(&self) -> &[u8] {
-        self.line.strip_suffix(b"\n").unwrap_or(&self.line)
+        match self.buffered_len.checked_sub(1) {
+            Some(newline) => &self.source.buffer()[..newline],
+            None => self.copied.strip_suffix(b"\n").unwrap_or(&self.copied),
+        }
     }
 
     /// Reads the next line, blocking if the source does.
@@ -69,24 +76,26 @@ impl<R: Read> LineReader<R> {
     /// Fails if the source does, or with `InvalidData` if the line is too long. In that case the
     /// bytes read so far are discarded.
     pub fn read_line(&mut self) -> io::Result<LineEnd> {
-        if self.line.ends_with(b"\n") || self.line.len() >= self.max {
-            self.line.clear();
+        self.source.consume(std::mem::take(&mut self.buffered_len));
+        if self.copied.ends_with(b"\n") || self.copied.len() >= self.max {
+            self.copied.clear();
         }
-        let remaining = self.max - self.line.len();
-        // Fast path: the whole line is usually in the buffer already.
-        let buffered = self.source.buffer();
-        if let Some(newline) = find_newline(buffered).filter(|newline| *newline < remaining) {
-            self.line.extend_from_slice(&buffered[..=newline]);
-            self.source.consume(newline + 1);
-            return Ok(LineEnd::Complete);
+        if self.copied.is_empty() {
+            let newline = find_newline(self.source.buffer());
+            if let Some(newline) = newline.filter(|newline| *newline < self.max) {
+                self.buffered_len = newline + 1;
+                return Ok(LineEnd::Complete);
+            }
         }
+
+        let remaining = self.max - self.copied.len();
         let mut source = self.source.by_ref().take(remaining as u64);
-        source.read_until(b'\n', &mut self.line)?;
-        if self.line.ends_with(b"\n") {
+        source.read_until(b'\n', &mut self.copied)?;
+        if self.copied.ends_with(b"\n") {
             Ok(LineEnd::Complete)
-        } else if self.line.is_empty() {
+        } else if self.copied.is_empty() {
             Ok(LineEnd::Eof)
-        } else if self.line.len() == self.max {
+        } else if self.copied.len() == self.max {
             Err(io::Error::new(InvalidData, "line too long"))
         } else {
             Ok(LineEnd::Partial)

@@ -115,15 +115,21 @@ fn read_batches<'s>(
 ) -> Result<mpsc::Receiver<Result<Batch>>> {
     let read = move |send: &dyn Fn(Result<Batch>)| {
         let mut batch = Batch::default();
+        // Collect the records in this thread's own buffer, and copy them into the batch all at
+        // once. A reused batch is still in the consumer's CPU cache, so writing single records to
+        // it would stall on every cache line.
+        let mut parsed = Vec::new();
         let outcome = lines_within(dir, clocks, period, |epoch, line| {
             if let Ok(record) = Record::parse_checked(line, &mut batch.names) {
-                batch.records.push((epoch, record));
+                parsed.push((epoch, record));
             }
-            if batch.records.len() == BATCH_RECORDS {
+            if parsed.len() == BATCH_RECORDS {
+                batch.records.append(&mut parsed);
                 send(Ok(mem::replace(&mut batch, spares.try_recv().unwrap_or_default())));
                 batch.records.clear();
             }
         });
+        batch.records.append(&mut parsed);
         send(Ok(batch));
         if let Err(error) = outcome {
             send(Err(error));
