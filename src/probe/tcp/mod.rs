@@ -266,6 +266,10 @@ fn is_expected(want: Want, kind: FailureKind) -> bool {
 }
 
 /// Runs the target's script on a new connection.
+///
+/// This is never inlined, so that its variables take no stack space in the many threads that may be
+/// waiting for a connection.
+#[inline(never)]
 fn run_script(
     connection: &mut Connection,
     target: &Target,

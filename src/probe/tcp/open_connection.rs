@@ -45,7 +45,9 @@ static BACKGROUND: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 /// A connection that a probe has finished with and that still has to be closed.
 #[derive(Debug)]
 pub struct OpenConnection {
-    pub connection: Connection,
+    /// The connection. It is boxed because each function that returns it would otherwise keep
+    /// several copies on the stack, and there can be thousands of probe threads.
+    pub connection: Box<Connection>,
     addr: SocketAddr,
     connect_time: Duration,
     /// When to stop waiting for the server's greeting, or `None` if no greeting is expected.
@@ -69,19 +71,19 @@ enum CloseStage {
 /// Closes a connection that is not needed, because another address of the same host connected
 /// first.
 pub(crate) fn close_unused(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
-    let line = Connection::new(TimedStream::new(stream, clock::mono()));
-    OpenConnection::new(line, addr, connect_time).allow_greeting().close(4 * CLOSE_WAIT);
+    let connection = Connection::new(TimedStream::new(stream, clock::mono()));
+    OpenConnection::new(connection, addr, connect_time).allow_greeting().close(4 * CLOSE_WAIT);
 }
 
 impl OpenConnection {
     pub(crate) fn new(
-        line: Connection,
+        connection: Connection,
         addr: SocketAddr,
         connect_time: Duration,
     ) -> OpenConnection {
         let stage = CloseStage::Goodbye;
         OpenConnection {
-            connection: line,
+            connection: Box::new(connection),
             addr,
             connect_time,
             greeting_deadline: None,
@@ -166,7 +168,7 @@ impl OpenConnection {
     }
 
     fn step(&mut self, deadline: Mono) -> io::Result<()> {
-        let Connection { stream, graceful_close: leave, .. } = &mut self.connection;
+        let Connection { stream, graceful_close, .. } = &mut *self.connection;
         stream.deadline = deadline;
         if self.stage == CloseStage::Drain {
             return self.discard_input();
@@ -174,12 +176,12 @@ impl OpenConnection {
 
         let mut awaits_greeting = false;
         if let Some(greeting_deadline) = self.greeting_deadline {
-            if leave.has_no_traffic() && clock::mono() < greeting_deadline {
+            if graceful_close.has_no_traffic() && clock::mono() < greeting_deadline {
                 awaits_greeting = true;
                 stream.deadline = deadline.min(greeting_deadline);
             }
         }
-        match leave.next_step() {
+        match graceful_close.next_step() {
             CloseStep::Send(bytes) => {
                 // Extend the deadline, which may have passed by now, because this is the only
                 // chance to send the message that ends the session.
