@@ -42,9 +42,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         [verb, name] if verb == "test" => name,
         _ => return Err(EarlyExit::Usage("expected test NAME".into())),
     };
-    // On Unix, let the running manager send the test notification, unless `--config` is given. In
-    // all other cases, or if no manager is running, send it from this process.
-    if cfg!(unix) && !args.flag("--config") {
+    if !args.flag("--config") {
         if let Some(response) =
             control_client::send_request(&data_dir(args)?, &["alert", "test", name])?
         {
