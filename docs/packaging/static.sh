@@ -30,7 +30,9 @@ armv7-unknown-linux-gnueabihf) exec sh docs/packaging/cross.sh armhf static ;;
 esac
 
 # Outline repeated instruction sequences, which saves 17 KiB on x86-64. LLVM does this by default on ARM.
-outlined="-C llvm-args=-enable-machine-outliner"
+compact="-C llvm-args=-enable-machine-outliner"
+# Addressing local variables through the frame pointer takes shorter instructions on x86-64, which saves 12 KiB more.
+case $target in x86_64-*) compact="$compact -C force-frame-pointers=yes" ;; esac
 small="-C force-unwind-tables=no -C link-arg=-Tdocs/packaging/static.ld"
 unstable=RUSTC_BOOTSTRAP=1 std="-Z build-std=std,panic_abort -Z build-std-features=optimize_for_size"
 if [ "${STD:-}" = rustup ] && rustup target add "$target" >&2; then
@@ -39,7 +41,7 @@ elif said=$(rustup target add "$target" 2>&1 && rustup component add rust-src 2>
     rustc=$(rustup which rustc) out=$PWD/target/static
     case $target in
     *-windows-gnu) linker=x86_64-w64-mingw32-gcc flags="-C link-arg=-Wl,--no-insert-timestamp" ;;
-    *) linker=rust-lld flags="$small $outlined -C link-arg=--pack-dyn-relocs=relr -C link-arg=--icf=all" ;;
+    *) linker=rust-lld flags="$small $compact -C link-arg=--pack-dyn-relocs=relr -C link-arg=--icf=all" ;;
     esac
 else
     said=$(echo "$said" | grep -m 1 -e '^error' -e 'not found' || echo "$said" | tail -n 1)
