@@ -254,10 +254,23 @@ fn targets_are_removed_unless_another_depends_on_them() {
     remove(&["nas"]).code(1).stderr_has("no target is named nas");
     remove(&["web"]).code(0);
 
-    let fleet =
-        r#"{"targets":["nas h:1"],"maintenance":[{"targets":["nas"],"weekly":"Sun 02:00-03:00"}]}"#;
-    fs::write(site.path("fleet.json"), fleet).unwrap();
-    remove(&["nas"]).code(1).stderr_has("nas: a maintenance window names it");
+    for (user, path) in [
+        (
+            r#""maintenance":[{"targets":["P"],"weekly":"Sun 02:00-03:00"}]"#,
+            "maintenance[0].targets",
+        ),
+        (r#""alerts":[{"name":"log","run":["true"],"targets":["P"]}]"#, "alerts[0].targets"),
+        (r#""page":{"hide":["P"]}"#, "page.hide"),
+    ] {
+        for pattern in ["nas-2", "nas*"] {
+            let user = user.replace('P', pattern);
+            let fleet = format!(r#"{{"targets":["nas-1 h:1","nas-2 h:2"],{user}}}"#);
+            fs::write(site.path("fleet.json"), fleet).unwrap();
+            remove(&["nas-1"]).code(0);
+            let message = format!("{path}[0]: {pattern} would no longer match any target");
+            remove(&["nas-2"]).code(1).stderr_has(&message);
+        }
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::slice::from_ref;
 use std::sync::Arc;
 
-use super::{LISTED_NAMES_MAX, describe_removal, remove_targets};
+use super::{LISTED_NAMES_MAX, describe_removal, remove_targets, require_matching_patterns};
 use crate::base::error::{Error, Result};
 use crate::base::text::format_list;
 use crate::manager::command::args;
@@ -87,7 +87,9 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
         });
     let targets = remove_targets(fleet, &current)?;
     let patterns: Vec<Pattern> = current.iter().filter_map(|text| text.parse().ok()).collect();
-    Ok(Removal { targets, earlier, others: fleet.remove_groups(&patterns) })
+    let others = fleet.remove_groups(&patterns);
+    require_matching_patterns(fleet)?;
+    Ok(Removal { targets, earlier, others })
 }
 
 impl Removal {

@@ -221,8 +221,11 @@ pub fn remove(args: &Args) -> Result<String, EarlyExit> {
     if args.flag("--with-data") {
         return forget::remove_with_data(args, &path);
     }
-    let removed =
-        fleet_file::change(&path, KeyRule::Waived, |fleet| remove_targets(fleet, patterns))?;
+    let removed = fleet_file::change(&path, KeyRule::Waived, |fleet| {
+        let removed = remove_targets(fleet, patterns)?;
+        require_matching_patterns(fleet)?;
+        Ok(removed)
+    })?;
     Ok(describe_removal(&path, &removed))
 }
 
@@ -609,16 +612,21 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
             }
         }
     }
-    for pattern in fleet.maintenance.iter().flat_map(|window| &window.targets) {
-        if selected.contains(pattern.as_str()) {
-            problems.push(format!(
-                "{}: a maintenance window names it; first delete that window from the fleet file, or remove the name from it",
-                pattern.as_str()
-            ));
-        }
-    }
     fail_on_problems(problems)?;
     Ok(removed)
+}
+
+/// Fails if a removal has left a maintenance window, a receiver, an export or the status page with
+/// a pattern that matches nothing.
+fn require_matching_patterns(fleet: &Fleet) -> Result<()> {
+    let mut problems = Vec::new();
+    for (path, pattern) in fleet.unmatched_patterns() {
+        let pattern = pattern.as_str();
+        problems.push(format!(
+            "{path}: {pattern} would no longer match any target; delete it from the fleet file first"
+        ));
+    }
+    fail_on_problems(problems)
 }
 
 /// Test helper that imports the targets in `list` into an empty fleet, and returns the resulting

@@ -154,25 +154,35 @@ fn find_bounded_dependencies(targets: &[FleetTarget], target_index: &TargetIndex
 }
 
 fn check_all_patterns(fleet: &Fleet, problems: &mut Problems) {
-    for (index, window) in fleet.maintenance.iter().enumerate() {
-        check_patterns(fleet, &format!("maintenance[{index}].targets"), &window.targets, problems);
+    for (path, pattern) in fleet.unmatched_patterns() {
+        problems.report(path, || fleet.no_match_message(pattern.as_str()));
     }
-    for (index, alert) in fleet.alerts.iter().enumerate() {
-        check_patterns(fleet, &format!("alerts[{index}].targets"), &alert.targets, problems);
-    }
-    for (index, export) in fleet.export.iter().enumerate() {
-        check_patterns(fleet, &format!("export[{index}].targets"), &export.targets, problems);
-    }
-    check_patterns(fleet, "page.hide", &fleet.page.hide, problems);
 }
 
-/// Reports each pattern that matches no target or group. `*` is valid even in an empty fleet.
-fn check_patterns(fleet: &Fleet, path: &str, patterns: &[Pattern], problems: &mut Problems) {
-    for (index, pattern) in patterns.iter().enumerate() {
-        if pattern.as_str() != "*" && !fleet.matches_any(pattern) {
-            problems.report(format_args!("{path}[{index}]"), || {
-                fleet.no_match_message(pattern.as_str())
-            });
+impl Fleet {
+    /// Returns each pattern that matches no target or group, with its path in the fleet file, such
+    /// as `alerts[0].targets[1]`. The pattern `*` is valid even in an empty fleet.
+    pub(crate) fn unmatched_patterns(&self) -> Vec<(String, &Pattern)> {
+        let mut lists = Vec::new();
+        for (index, window) in self.maintenance.iter().enumerate() {
+            lists.push((format!("maintenance[{index}].targets"), &window.targets));
         }
+        for (index, alert) in self.alerts.iter().enumerate() {
+            lists.push((format!("alerts[{index}].targets"), &alert.targets));
+        }
+        for (index, export) in self.export.iter().enumerate() {
+            lists.push((format!("export[{index}].targets"), &export.targets));
+        }
+        lists.push(("page.hide".to_string(), &self.page.hide));
+
+        let mut unmatched = Vec::new();
+        for (path, patterns) in lists {
+            for (index, pattern) in patterns.iter().enumerate() {
+                if pattern.as_str() != "*" && !self.matches_any(pattern) {
+                    unmatched.push((format!("{path}[{index}]"), pattern));
+                }
+            }
+        }
+        unmatched
     }
 }
