@@ -166,7 +166,8 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     Ok(Reply::new(metrics::CONTENT_TYPE, text))
 }
 
-/// Probes the target's current addresses. The last connection, if any, is returned still open.
+/// Probes the target at its current addresses. Returns the result and the probe's last connection,
+/// if any, which is still open.
 fn probe_once(request: ProbeRequest<'_>) -> Result<(Sample, Option<OpenConnection>), String> {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
     match &target.kind {

@@ -59,7 +59,7 @@ pub use crate::compat::in_agent::*;
 /// The hint that tells users how to join a manager.
 const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";
 /// Maximum number of concurrent connections, authenticated or not. This allows two connections per
-/// manager, because the old and the new one can briefly overlap when it reconnects.
+/// manager, because the old and new connections can briefly overlap when a manager reconnects.
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
 
 /// The program and its subcommands, for generating man pages and shell completions.
@@ -136,7 +136,7 @@ struct Agent {
     prober: Arc<Prober>,
     config: Mutex<ActiveConfig>,
     managers: Mutex<KnownManagers>,
-    /// The address to which `--http` is bound.
+    /// The address to which the HTTP server (`--http`) is bound.
     http_address: OnceLock<SocketAddr>,
 }
 

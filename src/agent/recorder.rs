@@ -22,11 +22,11 @@ use crate::sys::threads::lock;
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
 /// that the clock was set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// The number of a target's results that are sent to managers urgently after its probes start or
-/// stop failing. These results may decide whether the target is declared up or down.
+/// After a target's probes start or stop failing, this many of its results are sent to managers
+/// urgently, because they may decide whether the target is declared up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// How often a target's TLS details and its note (a caveat, such as a redirect that was not
-/// followed) are recorded again while they are unchanged. This must be under an hour, because a
+/// How often to record a target's TLS details and note again if they haven't changed. A note is a
+/// caveat, such as a redirect that was not followed. The interval must be under an hour, because a
 /// manager reads one hour of history at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
@@ -48,8 +48,9 @@ struct LatestResult {
     notable: u64,
     /// Why the latest probe failed, or `None` if it succeeded.
     failure: Option<Box<Failure>>,
-    /// How many more results to send to managers urgently. The count is reset whenever the target
-    /// switches between success and failure.
+    /// How many more of this target's results to send to managers urgently. The countdown restarts
+    /// when the target switches between success and failure, or when a heartbeat check fails for a
+    /// new reason.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<(Box<Tls>, Mono)>,
@@ -172,9 +173,9 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // For a heartbeat check, treat a change of failure reason as a state change. The wait for
-        // the first check-in is recorded as a failure and can last up to a year, so it must not be
-        // counted in the downtime of a real failure that follows.
+        // For a heartbeat check, treat a new failure reason as a state change. The wait for the
+        // first check-in is recorded as a failure and can last up to a year. If a real failure
+        // follows, its downtime must not include that wait.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
@@ -281,8 +282,8 @@ impl Recorder {
         !lock(&self.table).stale.is_empty()
     }
 
-    /// Returns the targets that are probed at cached addresses because DNS lookups are failing, up
-    /// to the number that fits in a status message.
+    /// Returns the targets that are probed at cached addresses because DNS lookups are failing. The
+    /// list is truncated to fit in a status message.
     pub(crate) fn stale_targets(&self) -> Vec<Name> {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }
@@ -296,7 +297,7 @@ impl Recorder {
         (without_address + table.stale.len()) as u64
     }
 
-    /// Returns whether any target that has been probed has this address.
+    /// Returns whether any of the targets probed so far has this address.
     pub fn has_target_at(&self, address: &TargetAddress) -> bool {
         let table = lock(&self.table);
         table.rows.values().any(|latest| latest.target.full_address() == *address)

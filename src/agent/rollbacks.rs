@@ -66,12 +66,13 @@ pub struct ForkSearch {
 }
 
 impl ForkSearch {
-    /// Starts a search for the point at which the agent's records (`range`) diverge from those of a
-    /// manager that has records up to `seq`.
+    /// Starts a search for the point at which the agent's records in `range` diverge from a
+    /// manager's copy, which ends at `seq`.
     ///
     /// Records up to `acknowledged` are known to be identical on both sides, because the manager
-    /// acknowledged them to this agent process. If `range` belongs to the current run
-    /// (`is_current`) and the manager has records beyond its end, that alone proves a divergence.
+    /// acknowledged them to this agent process. `is_current` says whether `range` belongs to the
+    /// current run. If it does, and the manager has records beyond the end of `range`, that alone
+    /// proves a divergence.
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let same = acknowledged.max(range.first - 1).min(last);
@@ -82,7 +83,8 @@ impl ForkSearch {
         }
     }
 
-    /// Narrows the search by comparing the agent's and the manager's checksums of record `seq`.
+    /// Narrows the search for the point where the agent's and the manager's records diverge, by
+    /// comparing their checksums of record `seq`.
     ///
     /// A missing checksum does not prove a divergence, because the record may have been summarised
     /// or damaged.
@@ -103,8 +105,8 @@ impl ForkSearch {
         if self.last_common >= last {
             return None;
         }
-        // Compare the last record first. Divergence is rare, and a match there rules it out in one
-        // step. Only bisect once the two sides are known to differ.
+        // The agent's and the manager's records rarely diverge, so compare the last record first:
+        // if it matches, the search is over. Bisect only after finding a mismatch.
         Some(if self.is_forked { self.last_common.midpoint(self.differs) } else { last })
     }
 }

@@ -61,8 +61,7 @@ pub struct Progress {
     /// The number of results that the receiver has rejected permanently.
     pub refused: u64,
     pub delivered_at: Option<Wall>,
-    /// The time of the first failed delivery and the latest error, or `None` if deliveries are not
-    /// failing.
+    /// When deliveries began to fail, and the latest error. `None` if deliveries are not failing.
     pub failing: Option<(Wall, String)>,
 }
 
@@ -79,8 +78,8 @@ fn progress_path(data: &Path, name: &Name) -> PathBuf {
 #[derive(Debug, Default)]
 pub struct Exports {
     running: Mutex<BTreeMap<Name, Arc<Export>>>,
-    /// The health of each export and, if the export is disabled, the reason why. This lock is
-    /// separate from `running`, and is never held during disk I/O.
+    /// Each export's condition, and the reason if the export is disabled. This lock is separate
+    /// from `running`, and is never held during disk I/O.
     facts: Mutex<BTreeMap<Subject, (Option<TimedCondition>, String)>>,
 }
 
@@ -140,9 +139,9 @@ impl Exports {
         }
     }
 
-    /// Returns the status of each export, for use in alerts. The first value says whether the
-    /// export is enabled and since when. The second is the reason it is disabled, or empty if it is
-    /// enabled.
+    /// Returns the status of each export, for use in alerts. Each status is a pair of the export's
+    /// condition (`Fine` if it is enabled, `Trouble` if not) and the reason why it is disabled. The
+    /// reason is empty for an enabled export.
     pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.facts).clone()
     }
@@ -243,9 +242,9 @@ impl Export {
         Ok(has_more)
     }
 
-    /// Creates an outbox that resumes reading the histories at the saved position. Without a saved
-    /// position, it starts as far back as the export's `since` setting specifies, or with the next
-    /// new record if `since` is not set.
+    /// Creates an outbox that resumes reading the agents' histories at the saved position. If no
+    /// position was saved, reading starts as far back as the export's `since` setting, or at the
+    /// next new record if `since` is unset.
     fn open_outbox(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
         let saved = lock(&self.progress).places.clone();
@@ -270,7 +269,7 @@ impl Export {
     fn collect(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool> {
         let Outbox { tail, names, clocks, matchers, text, results, missed, .. } = outbox;
         let fleet = manager.fleet();
-        // If the export is limited to certain groups, hide the agents outside those groups.
+        // If the export selects only whole groups, hide the agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
         let part =
             if has_only_groups { fleet.select(&self.rule.targets) } else { Selection::default() };
@@ -278,8 +277,8 @@ impl Export {
         let records_per_run = (BATCH_RECORDS / tail.positions.len().max(1)).max(10);
         tail.poll(records_per_run, |entry| {
             let record = entry.line.map(|line| Record::parse_checked(line, names));
-            // Add unparsable records to the `missed` count, along with records that were deleted
-            // before they could be exported.
+            // Count records as missed if they can't be parsed or were deleted before they could be
+            // exported.
             let Some(Ok(record)) = record else {
                 *missed += entry.span.count();
                 return ControlFlow::Continue(());

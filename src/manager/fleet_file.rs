@@ -195,7 +195,7 @@ pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet>
 pub enum CatalogueSource {
     /// The catalogue was read from its file, which is intact.
     File,
-    /// The catalogue was read from its file, in which this many lines are damaged.
+    /// The catalogue was read from a damaged file. Holds the number of damaged lines.
     DamagedFile(usize),
     /// The catalogue is new, or was migrated from the data of an earlier release.
     Created,

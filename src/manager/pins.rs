@@ -76,16 +76,15 @@ fn load(data: &Path) -> Vec<Pin> {
     files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
 }
 
-/// The content of a fleet file after applying the saved pins, which restrict targets to certain
-/// agents.
+/// A fleet file with the saved pins applied. A pin restricts a target to certain agents.
 pub(crate) struct Pinned {
     pub bytes: Vec<u8>,
-    /// The targets that were pinned, that is, restricted to certain agents.
+    /// The targets that were restricted ("pinned") to certain agents.
     pub targets: Vec<Name>,
 }
 
-/// Applies the saved pins (restrictions of targets to certain agents) to the content of a fleet
-/// file. Invalid content is returned unchanged, so that errors refer to the right positions.
+/// Restricts the targets in a fleet file's content to certain agents, according to the saved pins.
+/// Invalid content is returned unchanged, so that errors refer to the right positions.
 pub(crate) fn apply_saved(data: &Path, bytes: Vec<u8>) -> Pinned {
     let pins = load(data);
     if !pins.is_empty() {

@@ -46,8 +46,8 @@ const FAILING_FOR: Duration = Duration::from_secs(300);
 /// How long storage must go without an error before it is considered healthy again. This is much
 /// longer than the retry interval for failed writes.
 const STORAGE_RECOVERY_DELAY: Duration = Duration::from_secs(30);
-/// Maximum number of distinct failures, including refused agent connections, that are remembered so
-/// that they aren't logged repeatedly.
+/// Maximum number of distinct failures to remember in order to avoid logging them repeatedly.
+/// Refused agent connections count as failures too.
 const FAILING_MAX: usize = 100;
 
 /// How long to wait for an agent's first keepalive, which it sends right after the handshake.
@@ -86,14 +86,15 @@ pub struct Shared {
     /// Notified whenever the in-memory state of targets or agents changes.
     pub notifier: Notifier,
     fleet: Mutex<Arc<Fleet>>,
-    /// The value of [`Board::last_sequence_numbers`] when the events were last saved.
+    /// The sequence numbers of the last event and the last finished outage that have been saved.
+    /// See [`Board::last_sequence_numbers`].
     events_saved: Mutex<(u64, u64)>,
     /// The sequence number of the last event that [`Shared::take_notices`] has processed.
     noticed: Mutex<u64>,
     /// When each recent failure last occurred, keyed by its message. This is used to log a
     /// recurring failure only once.
     failing: Mutex<HashMap<String, Mono>>,
-    /// The times of the first and the latest error in the current series of storage errors.
+    /// The times of the first and the latest error in the current streak of storage errors, if any.
     pub unstored: Mutex<Option<(Mono, Mono)>>,
     silences: Mutex<Arc<Silences>>,
     /// A lock that ensures that only one thread changes the silences at a time.
@@ -103,7 +104,8 @@ pub struct Shared {
     pub syncers: Arc<Pool>,
     /// Ensures that only one thread at a time deletes records from the histories.
     pub retaining: Mutex<()>,
-    /// Maximum total size of all histories in bytes, reduced if the disk is small.
+    /// Maximum total size of all histories in bytes. This is lower than the configured limit if the
+    /// disk is small.
     pub history_limit: u64,
     /// The address on which the manager listens for connections from agents. It is set once the
     /// listener is bound.
@@ -213,9 +215,9 @@ impl Shared {
         *self.http_address.lock().expect("the HTTP address") = address;
     }
 
-    /// Returns the menu command that adds the agent at `address`, if that agent is available to
-    /// this manager. Returns `None` if no agent is listening there, or if another manager has given
-    /// it targets.
+    /// Checks whether the agent at `address` is available to this manager, and returns the menu
+    /// command that adds it. Returns `None` if no agent is listening there, or if another manager
+    /// has assigned targets to it.
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
@@ -329,8 +331,8 @@ impl Shared {
         notes.map(|event| event.text.clone()).collect()
     }
 
-    /// Logs a message that is not about a state change. The message is stored as a single event
-    /// whatever it contains, so untrusted text in it cannot forge another event.
+    /// Logs a message that is not about a state change. The message is always stored as a single
+    /// event, so untrusted text in it cannot forge another event.
     pub fn notice(&self, text: String) {
         self.board().log_event(text, self.now());
         self.notifier.notify();
@@ -363,15 +365,15 @@ impl Shared {
         failed.is_none_or(|(_, last)| clock::mono().since(last) >= STORAGE_RECOVERY_DELAY)
     }
 
-    /// Clears the remembered failures whose text starts with `prefix`, so that the next one is
-    /// logged again.
+    /// Forgets the logged failures whose text starts with `prefix`, so that they are logged again
+    /// if they recur.
     pub fn clear_failures(&self, prefix: &str) {
         self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(prefix));
     }
 
     /// Deletes the state files of alerts or exports (depending on `kind`) that are no longer in the
-    /// fleet. This includes any that were removed while the manager was stopped. Returns the
-    /// messages to log.
+    /// fleet, including those removed while the manager was stopped. `has` returns whether a name
+    /// is still in the fleet. Returns the messages to log.
     pub fn forget_removed(&self, kind: &str, has: impl Fn(&str) -> bool) -> Result<Vec<String>> {
         let dir = self.data().join(format!("{kind}s"));
         let mut notices = Vec::new();

@@ -55,8 +55,8 @@ pub struct DnsCheck {
 }
 
 impl DnsCheck {
-    /// Parses `NAME[?type=TYPE]`. As in RFC 4501, a type may be given by its number, and the class
-    /// may be stated.
+    /// Parses `NAME[?type=TYPE]`. As in RFC 4501, the type may be a number, and a `class=IN`
+    /// parameter is accepted.
     pub(super) fn parse_question(text: &str) -> Result<DnsCheck, String> {
         let (name, parameters) = text.split_once('?').unwrap_or((text, ""));
         let name = normalize_name(name).ok_or("expected a domain name after dns://SERVER/")?;

@@ -20,7 +20,7 @@ const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
 /// to distinguish a missed check-in from a disconnected agent.
 pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The start of the path of every heartbeat URL. The secret follows.
+/// The path prefix of every heartbeat URL. It is followed by the heartbeat's secret.
 pub(crate) const PATH_PREFIX: &str = "/beat/";
 
 /// The failure text that an agent records for a new heartbeat until its first check-in arrives or

@@ -140,7 +140,8 @@ impl NameInterner {
         self.intern(text.as_bytes())
     }
 
-    /// Like [`NameInterner::name`], but needs no UTF-8 validation for a name that is already known.
+    /// Like [`NameInterner::name`], but takes bytes. UTF-8 validation is skipped if the name is
+    /// already interned.
     pub(crate) fn intern(&mut self, text: &[u8]) -> Result<Name, String> {
         if let Some(InternedName(known)) = self.0.get(text) {
             return Ok(known.clone());
@@ -153,7 +154,7 @@ impl NameInterner {
     }
 }
 
-/// A placeholder for parsers to overwrite with the real name.
+/// The default name is a placeholder that parsers overwrite with the real one.
 impl Default for Name {
     fn default() -> Name {
         Name("blank".into())

@@ -97,7 +97,8 @@ impl<T> Versioned<T> {
     }
 }
 
-/// A target with the rules that turn its results into a state.
+/// A target, together with the rules that determine its state (such as up or down) from its probe
+/// results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MonitoredTarget {
     pub target: Target,

@@ -100,10 +100,10 @@ impl Sample {
             .is_some_and(|failure| heartbeat::is_waiting(failure.why, &failure.text))
     }
 
-    /// Returns whether no name server responded when the target's host name was looked up.
+    /// Returns whether the lookup of the target's host name got no response from any name server.
     ///
-    /// This is inferred from the probe having failed on the agent's side before a lookup completed.
-    /// The result is therefore meaningless for a target that is given as an IP address.
+    /// This is assumed if the probe failed on the agent's side before a lookup completed. The
+    /// result is therefore meaningless for a target that is given as an IP address.
     pub fn is_unresolved(&self) -> bool {
         let is_local =
             self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);

@@ -147,8 +147,8 @@ fn seed() -> io::Result<[u8; 32]> {
 /// Decides whether a check passes its TLS step, given the certificate and the handshake's outcome.
 ///
 /// The handshake may fail because the server requires TLS features that this client doesn't
-/// support. The step then still passes if the server's certificate was received and satisfies
-/// `rule`, and this is the script's last step (`is_last`). The `trusted` rule is an exception: it
+/// support. The step still passes in that case if `is_last` marks it as the script's last step, and
+/// the server sent a certificate that satisfies `rule`. The `trusted` rule is an exception: it
 /// always requires a complete handshake.
 pub(crate) fn evaluate_tls(
     details: Option<&Tls>,

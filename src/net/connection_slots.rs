@@ -20,8 +20,8 @@ const TRUSTED_MAX: usize = 1000;
 /// How long a connection must be idle before a new one may evict it. Even a distant peer responds
 /// within this time.
 ///
-/// An idle connection can be evicted immediately if its peer has at least two more idle connections
-/// than the new connection's peer. Peers are identified by IP address.
+/// This grace period doesn't apply if the idle connection's IP address has at least two more idle
+/// connections than the new connection's address.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Tracks which connection slots are in use, and which addresses may use the reserved slots.
@@ -72,7 +72,7 @@ impl Slots {
         self.acquire_from_pool(false, source, now)
     }
 
-    /// Releases a slot. Does nothing if the slot was evicted.
+    /// Releases a slot. Does nothing if the slot's connection has already been evicted.
     pub fn release(&mut self, id: u64) {
         self.taken.retain(|slot| slot.id != id);
     }
@@ -99,8 +99,8 @@ impl Slots {
         }
     }
 
-    /// Acquires a slot from the pool that is reserved for trusted addresses if `is_reserved` is
-    /// set, and otherwise from the pool that is open to all.
+    /// Acquires a slot. If `is_reserved` is set, it comes from the pool for trusted addresses.
+    /// Otherwise, it comes from the pool that is open to all.
     fn acquire_from_pool(
         &mut self,
         is_reserved: bool,

@@ -14,7 +14,7 @@ pub use crate::compat::in_net_stream::*;
 
 /// How long [`TimedStream::finish`] waits for the peer to close.
 const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
-/// Maximum number of reads with which [`TimedStream::finish`] drains input.
+/// Limit on the number of reads that [`TimedStream::finish`] performs to discard remaining input.
 const FINISH_READS_MAX: u32 = 64;
 
 /// How far past the deadline the socket's read timeout may extend. This slack avoids a system call
@@ -133,8 +133,8 @@ impl Write for TimedStream {
             if bytes.len() > this.free_capacity {
                 unless_reset(this.stream.set_write_timeout(Some(timeout)))?;
             }
-            // Disable Nagle's algorithm, which delays small writes. Skip this system call for a
-            // small first write, which is never delayed.
+            // Disable Nagle's algorithm, which delays small writes. It never delays a connection's
+            // first write, so save the system call if this is the first write and it is small.
             if !this.has_set_nodelay
                 && (this.free_capacity < NEW_SOCKET_CAPACITY || bytes.len() > this.free_capacity)
             {

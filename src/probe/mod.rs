@@ -1,8 +1,9 @@
-//! The kinds of check, one module each, and the schedule that decides when they run.
+//! The kinds of check, each in its own module, and the schedule that decides when they run.
 //!
-//! `run` is the only function that dispatches on [`CheckKind`]. The schedule, spool, link, timelines
-//! and alerts see only the [`Sample`] that it returns. A new kind needs a variant of that enum, a module
-//! here with a `run` function, an arm in the match below, and its keys in the configuration.
+//! `run` is the only function that dispatches on [`CheckKind`]. The schedule, spool, link,
+//! timelines and alerts see only the [`Sample`] that it returns. To add a kind of check, add a
+//! `CheckKind` variant, a submodule with its own `run` function, a match arm in `run` below, and
+//! the configuration keys.
 
 mod datagram;
 mod dns;

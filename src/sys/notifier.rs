@@ -28,7 +28,8 @@ impl Notifier {
         *self.counter.lock().expect("mutex poisoned")
     }
 
-    /// Blocks until the generation differs from `seen`, or until `deadline`.
+    /// Blocks until the generation counter differs from `seen`, or until `deadline`. Every
+    /// notification advances the counter.
     pub fn wait(&self, seen: u64, deadline: Mono) {
         let counter = self.counter.lock().expect("mutex poisoned");
         let timeout = deadline.since(clock::mono());

@@ -6,8 +6,8 @@
 //!
 //! Each manager has at most one session, identified by a serial number. A new connection from the
 //! same process replaces the old one, while another process with the same ID is refused. Peers with
-//! read-only keys can't use the ID of a manager with full rights, and can only take up part of the
-//! list.
+//! read-only keys can't use the ID of a manager with full rights, and are limited to a share of the
+//! list's capacity.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -38,13 +38,13 @@ struct KnownManager {
     name: Name,
     /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
-    /// The 1-based number of the agent run in which this manager first connected. The manager is
-    /// not told about an earlier run if all of that run's records have been deleted.
+    /// The number of the agent run in which this manager first connected, counting from 1, or 0 if
+    /// unknown. Earlier runs are reported to the manager only if some of their records still exist.
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
-    /// The points at which the record stream sent to this manager switches to a new epoch ID. Such
-    /// a fork is created when the agent's host is restored from a snapshot. See [`rollbacks`].
+    /// The points at which the records sent to this manager switch to a new epoch ID, because the
+    /// agent's host was restored from a snapshot. See [`rollbacks`].
     forks: Vec<Fork>,
     /// How far this manager has got in receiving the records of each epoch. A new epoch begins each
     /// time the agent starts or is restored from a VM snapshot.
@@ -70,9 +70,9 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The run number to store as `since_run` when a manager connects for the first time. This is
-    /// normally the number of the agent's current run. It is 0 if the list of managers was lost,
-    /// because a manager that looks new may then have connected during any earlier run.
+    /// The value of `since_run` for a manager that connects for the first time. This is normally
+    /// the number of the agent's current run. If the list of managers was lost, it is 0, because a
+    /// seemingly new manager may have connected during any earlier run.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -85,9 +85,9 @@ impl KnownManagers {
     /// Loads the list of managers from `dir`. `run` is the 1-based number of the agent's current
     /// run.
     ///
-    /// A corrupt file is renamed, and managers are added again as they connect. The agent's first
-    /// run always creates the file, so a later run that finds no file knows that it was lost. After
-    /// such a loss, new managers get a `since_run` of 0, because they may have connected before.
+    /// A corrupt file is renamed, and the list is rebuilt as managers connect. The agent's first
+    /// run always creates the file, so if a later run finds none, the file was lost. Managers that
+    /// are added after such a loss may have connected before, so their `since_run` is set to 0.
     pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
         let path = dir.join("managers.json");
         let known = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
@@ -230,7 +230,7 @@ impl KnownManagers {
         self.save_or_log();
     }
 
-    /// Records that the session's manager has removed this agent from its fleet.
+    /// Records that the manager in session `serial` has removed this agent from its fleet.
     pub fn record_removed_from_fleet(&mut self, serial: u64) {
         if let Some(known) = self.in_session_mut(serial) {
             known.has_left = true;
@@ -255,14 +255,15 @@ impl KnownManagers {
         });
     }
 
-    /// Notes that the session's manager has been sent the records of `epoch` up to `seq`.
+    /// Records that everything in `epoch` up to sequence number `seq` has been sent to a manager.
+    /// `serial` identifies the manager's session.
     pub fn record_sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
         self.update_cursor(serial, epoch, |in_flight| in_flight.sent = seq);
     }
 
-    /// Applies `update` to the cursor that tracks which records of `epoch` have been sent to a
-    /// manager, and which it has acknowledged. `serial` identifies the manager's session. A cursor
-    /// left over from an earlier session is first reset to zero.
+    /// Applies `update` to a manager's cursor for `epoch`, which tracks the records that were sent
+    /// and those that were acknowledged. `serial` identifies the manager's session. A cursor left
+    /// over from an earlier session is first reset to zero.
     fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
@@ -308,9 +309,9 @@ impl KnownManagers {
         cursor.map_or(0, |cursor| cursor.in_flight.acknowledged)
     }
 
-    /// Splits `runs` at the forks that are recorded for one manager, which is identified by its
-    /// session's `serial` number. A fork is a point at which a run continues under a new epoch,
-    /// because the agent's VM was restored from a snapshot.
+    /// Splits `runs` at the forks recorded for the manager in session `serial`. A fork is the point
+    /// at which a run continues under a new epoch ID, because the agent's VM was restored from a
+    /// snapshot.
     pub fn parts(&self, serial: u64, runs: Vec<RunPart>) -> Vec<RunPart> {
         match self.in_session(serial) {
             Some(known) if !known.forks.is_empty() => {
@@ -320,16 +321,18 @@ impl KnownManagers {
         }
     }
 
-    /// Returns the forks that are recorded for the manager whose session has the given serial
-    /// number. A fork is a point at which a run continues under a new epoch ID, because the agent's
-    /// host was restored from a snapshot.
+    /// Returns the forks recorded for the manager in session `serial`. A fork is a point at which a
+    /// run of the agent continues under a new epoch ID, because its host was restored from a
+    /// snapshot.
     pub fn forks(&self, serial: u64) -> &[Fork] {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
-    /// Returns the epoch (agent run ID) from which `epoch` was originally forked, and the sequence
-    /// number of the last record before the fork. A fork gives a run's later records a new epoch
-    /// after the host is restored from a snapshot. Returns `(epoch, 0)` if `epoch` is not a fork.
+    /// Returns the original epoch from which `epoch` was forked, and the sequence number of the
+    /// last record before the fork. Returns `(epoch, 0)` if `epoch` is not a fork.
+    ///
+    /// An epoch identifies one run of the agent. If the host is restored from a snapshot, the run
+    /// is forked: its later records get a new epoch.
     pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -339,8 +342,8 @@ impl KnownManagers {
         (epoch, 0)
     }
 
-    /// Records a fork for the session's manager. A fork splits an epoch in two, and gives the
-    /// records after the split a new epoch ID.
+    /// Records a fork for the manager in session `serial`. A fork splits a run of the agent in two,
+    /// and gives the records after the split a new epoch ID.
     ///
     /// # Errors
     ///
@@ -359,7 +362,7 @@ impl KnownManagers {
         Ok(())
     }
 
-    /// Discards the saved forks that belong to agent runs other than `runs`. A fork marks where a
+    /// Discards all saved forks except those of the agent runs in `runs`. A fork marks where a
     /// run's records continue under a new epoch ID after the host was restored from a snapshot.
     pub fn retain_forks_of(&mut self, runs: &[RunPart]) {
         for known in &mut self.known {
@@ -371,9 +374,9 @@ impl KnownManagers {
         }
     }
 
-    /// Returns whether the manager in session `serial` may be missing records of the agent run
-    /// `run`. Returns `false` if the run ended before that manager first connected and none of its
-    /// records are left in the spool.
+    /// Returns whether the manager in session `serial` may be missing records from `run`. Returns
+    /// `false` if that agent run ended before the manager first connected and none of its records
+    /// are left in the spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
         let Some(known) = self.in_session(serial) else {
             return false;

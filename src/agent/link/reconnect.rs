@@ -21,8 +21,8 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// While waiting to reconnect, how often the agent checks whether to retry early. It retries early
-/// if its network has recovered, or if a connection attempt is needed to test the network.
+/// How often an agent that is waiting to reconnect checks whether to retry early. It does so if its
+/// network has recovered, or if a connection attempt is needed to test the network.
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
@@ -74,11 +74,11 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     }
 }
 
-/// Sleeps for `delay`, but returns early if the network monitor requests an immediate attempt to
-/// reach the managers (a "query").
+/// Sleeps for `delay`, but returns early if the network monitor issues a "query": a request to
+/// reconnect to the managers immediately.
 ///
-/// The monitor does so when the agent's network has recovered, or to test the network. Reconnecting
-/// serves as a test, because even a refused connection shows that the network works.
+/// The monitor issues a query when the agent's network has recovered, or to test the network. Even
+/// a refused connection shows that the network works.
 fn sleep_until_queried(agent: &Agent, delay: Duration) {
     let until = clock::mono().after(delay);
     let queries = agent.prober.path_summary().queries;

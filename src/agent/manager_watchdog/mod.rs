@@ -60,11 +60,12 @@ impl AlertReceiver {
 /// Decides when to alert that no manager is connected.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// The time of the last contact with a manager if a "no manager is connected" alert has been
-    /// sent, and `None` otherwise.
+    /// The time of the last contact with a manager. This is `Some` only if a "no manager is
+    /// connected" alert has been sent.
     notified: Option<Wall>,
-    /// When this host's network was first seen to be working while no manager was connected. It is
-    /// `None` if the network is down, or if it hasn't been tested because no alert is imminent.
+    /// When this host's network was first found to be working while no manager was connected.
+    /// `None` if the network is down or has not been tested yet. It is only tested when an alert is
+    /// about to be sent.
     online: Option<Mono>,
     /// The ID of a message whose delivery failed, and the time of the next attempt.
     failed: Option<(u64, Mono)>,
@@ -106,7 +107,7 @@ impl Watchdog {
     }
 }
 
-/// Starts the watchdog thread, which notifies `receiver` and saves its state in `dir`.
+/// Starts the watchdog thread, which sends its alerts to `receiver` and keeps its state in `dir`.
 pub fn start(
     agent: &Arc<Agent>,
     resolver: Resolver,

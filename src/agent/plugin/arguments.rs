@@ -99,8 +99,8 @@ pub struct Check {
     pub critical: Option<Duration>,
     pub refused: PluginState,
     pub mismatch: PluginState,
-    /// The server name for the TLS handshake, or `None` for a connection without TLS. The name is
-    /// empty if there is none, as for a Unix socket.
+    /// The server name for the TLS handshake, or `None` if TLS is not used. An empty string means
+    /// TLS without a server name, as on a Unix socket.
     pub tls: Option<&'static str>,
     /// The warning and critical thresholds for the number of days until the certificate expires.
     pub days: Option<(u64, u64)>,
@@ -213,10 +213,10 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     Ok(Invocation::Check(Box::new(check)))
 }
 
-/// Finds the line of [`SERVICES`] for the plugin called `name`, which must be in uppercase.
+/// Looks up a plugin's default settings in [`SERVICES`]. `name` must be in uppercase.
 ///
-/// Returns the first line whose protocol is a prefix of `name`, except that `TCP` must match
-/// exactly.
+/// Returns the first line whose protocol name is a prefix of `name`. The exception is `TCP`, which
+/// must match exactly.
 fn find_service(name: &str) -> Option<&'static str> {
     SERVICES.lines().find(|line| match line.split('|').next() {
         Some("TCP") => name == "TCP",
@@ -233,7 +233,8 @@ fn decode_field(field: &str) -> Option<Word> {
     Some(unescape(field.as_bytes(), true).leak())
 }
 
-/// Creates a check with a service's default settings. `service` is one line of [`SERVICES`].
+/// Creates a check with a service's default settings. `service` is the service's `|`-separated
+/// entry in [`SERVICES`].
 fn default_check(service: &str, name: String) -> Check {
     let mut fields = service.split('|');
     let [_, port, tls, expect, quit, send] =
@@ -367,8 +368,9 @@ fn parse_days(text: &str) -> Result<(u64, u64), &'static str> {
     }
 }
 
-/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. Before any other character, a backslash is kept,
-/// unless `is_escaped` is set. That flag stands for the `-E` option of `check_tcp`.
+/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. A backslash before any other character is dropped if
+/// `is_escaped` is set, and kept otherwise. `is_escaped` corresponds to the `-E` option of
+/// `check_tcp`.
 fn unescape(text: &[u8], is_escaped: bool) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text;

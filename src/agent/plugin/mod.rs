@@ -23,7 +23,8 @@ pub use arguments::PROGRAM;
 use arguments::{Check, Invocation, PluginState};
 use probe::{CheckResult, check_expiry, run_probe};
 
-/// Returns the plugin name if the program was invoked through a link: `imap` for `check_imap`.
+/// Returns the plugin's name if the program was invoked as `check_NAME`, for example through a
+/// symlink. For `check_imap`, the name is `imap`.
 pub fn plugin() -> Option<String> {
     let program = env::args_os().next()?;
     Some(Path::new(&program).file_stem()?.to_str()?.strip_prefix("check_")?.to_string())

@@ -1,5 +1,5 @@
-//! The probe behind `check`, which connects and evaluates the response with the same rules and
-//! timing as `check_tcp`.
+//! The probe for the `check` command. It connects and evaluates the response with the same rules
+//! and timing as the Nagios plugin `check_tcp`.
 
 use std::fmt;
 use std::io;
@@ -167,9 +167,10 @@ fn exchange(
     outcome
 }
 
-/// Returns whether to exchange data after the TLS handshake. The exchange is skipped if the
-/// certificate already fails the check. It is also skipped if this client can't complete the
-/// handshake but the check only needs the certificate.
+/// Returns whether to exchange data after the TLS handshake.
+///
+/// There is no exchange if the certificate has already failed the check, or if the handshake is
+/// unsupported but the check needs only the certificate.
 fn should_exchange(
     check: &Check,
     result: &CheckResult,
@@ -184,9 +185,8 @@ fn should_exchange(
 
     let failure = io_failure("TLS", &error);
     if failure.why != FailureKind::Unsupported {
-        // Report a failed handshake as `Closed`, which is always CRITICAL. `Refused` and `Mismatch`
-        // are not suitable, because `--refuse` and `--mismatch` can change the state that they map
-        // to.
+        // Report a failed handshake as `Closed`, which is always CRITICAL. With `Refused` or
+        // `Mismatch`, the `--refuse` or `--mismatch` option could change the resulting state.
         return Err(Failure { why: FailureKind::Closed, ..failure });
     }
     let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
@@ -269,8 +269,8 @@ fn timeout_message(check: &Check) -> String {
     format!("got nothing within {}", format_duration(check.timeout))
 }
 
-/// Builds the failure for a response that is not the expected one. If `response` is empty, the
-/// failure has kind `why` and is described by `cause`. Otherwise, it is a mismatch.
+/// Builds the failure for an unexpected response. If `response` is empty, `why` and `cause` give
+/// the failure's kind and description. Otherwise, the kind is `Mismatch`.
 fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> Failure {
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();

@@ -42,8 +42,8 @@ const SHRINK_AFTER: Duration = Duration::from_secs(10);
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
 /// How long the last idle worker waits before starting a probe that is due. The pool spawns a
-/// thread whenever no worker is left idle, and this delay avoids that if a busy worker is about to
-/// finish.
+/// thread whenever no worker is idle. Waiting briefly gives a busy worker time to finish, which
+/// makes the new thread unnecessary.
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
 /// Delay before retrying after a thread could not be spawned.
 const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -77,8 +77,8 @@ struct PoolState {
     path: PathMonitor<(Job, Sample)>,
     /// The value of `path.held_changes` when the held-back probe results were last saved to disk.
     saved_changes: u64,
-    /// The state of the LAN and the internet connection when the sender threads (which send records
-    /// to managers) were last notified of a change.
+    /// The state of the LAN and the internet connection, as last announced to the threads that send
+    /// records to managers.
     notified_path: PathSummary,
     /// When the `path` thread, which monitors the agent's own network, will wake up unless it is
     /// notified earlier.
@@ -99,8 +99,8 @@ struct PoolState {
     /// The lowest number of idle workers since `counted_at`.
     idle_min: usize,
     counted_at: Mono,
-    /// The number of workers that can be spared, based on the fewest that were idle at once during
-    /// the last [`SHRINK_AFTER`] period.
+    /// The number of surplus workers, based on the lowest number of idle workers during the last
+    /// [`SHRINK_AFTER`] period.
     surplus: usize,
     /// The earliest time at which to try spawning a thread again.
     grow_at: Mono,
@@ -156,12 +156,12 @@ impl PoolState {
         self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count()
     }
 
-    /// Returns the due time of the first probe that no idle worker will wake up in time to start.
-    /// Only the next two probes are considered.
+    /// Returns the due time of the first probe that would start late because no idle worker wakes
+    /// up in time for it. Only the next two probes are considered.
     fn first_uncovered_tick(&mut self) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().enumerate() {
-            // Each of the `earlier_ticks` probes that are due first needs a worker of its own. So
-            // if no more workers than that will be awake by `tick`, none is left for this probe.
+            // `earlier_ticks` probes are due before this one, and each needs its own worker. Check
+            // whether that leaves a worker for this probe.
             if self.awake_by(tick) <= earlier_ticks {
                 return Some(tick);
             }
@@ -175,7 +175,8 @@ impl PoolState {
 }
 
 impl Prober {
-    /// Starts a prober with no targets. Targets outside `reach` will fail without being contacted.
+    /// Starts a prober with no targets. Targets whose addresses `reach` forbids will fail without
+    /// being contacted.
     pub fn start(
         resolver: Resolver,
         reach: AddressFilter,
@@ -271,13 +272,13 @@ impl Prober {
             return None;
         }
 
-        // Choose the reason to record for probes that are skipped for being too late. On the first
-        // iteration this worker has only just become free, so the cause is that all workers were
-        // busy. On later iterations it has been sleeping, so the cause is a stall, such as a
-        // suspended host.
+        // Choose the reason to record if a probe is overdue and has to be skipped. On the first
+        // iteration, this worker has only just become free, so all workers must have been busy. On
+        // later iterations it has been sleeping, so the process must have stalled, for example
+        // because the host was suspended.
         let mut skip_reason = SkipReason::Workers;
-        // Start a probe ahead of schedule only if another worker is idle. Otherwise the early start
-        // could force the pool to grow.
+        // Start a probe ahead of schedule only if another worker is idle, so that starting early
+        // can't force the thread pool to grow.
         let mut imminent_at =
             if pool.idle.is_empty() { None } else { pool.schedule.imminent_at(now) };
         loop {
@@ -295,8 +296,8 @@ impl Prober {
                 return Some(job);
             }
             skip_reason = SkipReason::Stall;
-            // Choose the wake-up time so that a worker is awake for each of the next two scheduled
-            // probes. That leaves one worker free while the other runs the first probe.
+            // Choose the wake-up time so that each of the next two probes has its own worker awake
+            // when it is due. The second probe can then start while the first is still running.
             let wakes_at = pool.first_uncovered_tick().unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
@@ -330,7 +331,7 @@ impl Prober {
         }
     }
 
-    /// Spawns another worker if possible. Otherwise the next probe waits for a worker to finish.
+    /// Spawns another worker if possible. If not, the next probe has to wait for a free worker.
     fn grow(self: &Arc<Prober>, pool: &mut PoolState, now: Mono) {
         if pool.workers >= WORKERS_MAX || now < pool.grow_at {
             return;
@@ -375,8 +376,8 @@ impl Prober {
     /// Retries the DNS lookups that have failed, and records which targets still rely on cached
     /// addresses.
     ///
-    /// Each probe also retries its own lookup. But if a target is probed rarely, it would take
-    /// minutes to notice that its lookups keep failing, or that they work again.
+    /// Probes retry their own lookups too, but that is too slow for a rarely probed target. It
+    /// would take minutes to notice that its lookups keep failing, or that they work again.
     pub(crate) fn recheck_names(&self) {
         let mut pool = lock(&self.pool);
         for (target, address) in std::mem::take(&mut pool.unconfirmed) {
@@ -385,7 +386,8 @@ impl Prober {
         }
     }
 
-    /// Records whether `target` is being probed at cached addresses because its DNS lookups fail.
+    /// Records whether probes of `target` are falling back to cached addresses because its DNS
+    /// lookups fail.
     fn update_staleness(&self, pool: &mut PoolState, target: &Name, address: &HostPort) {
         if address.literal().is_some() {
             return;

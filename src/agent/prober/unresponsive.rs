@@ -33,11 +33,12 @@ pub(super) struct PendingFile {
 }
 
 impl PendingFile {
-    /// Recovers the unanswered probes that had not yet been blamed on either the target or the
-    /// agent's network when the agent was killed, and writes them to the spool unchanged.
+    /// Recovers the probe results that were pending when the agent was killed, and writes them to
+    /// the spool unchanged. A pending result is an unanswered probe that has not yet been blamed on
+    /// either the target or the agent's network.
     ///
-    /// If the host has rebooted since, the saved probes are discarded. Their file is not fsynced
-    /// and so may be outdated, and their timestamps come from a different clock.
+    /// If the host has rebooted in the meantime, the results are discarded. Their file is not
+    /// fsynced, so it may be outdated, and their timestamps come from a different clock.
     pub fn restore(recorder: &Recorder) -> PendingFile {
         let path = recorder.spool.data.join("waiting");
         let lines = files::read_bounded(&path, FILE_BYTES_MAX).unwrap_or_default();
@@ -124,8 +125,8 @@ impl Prober {
             if !pool.schedule.is_new(index) {
                 continue;
             }
-            // The target was removed or changed. Record any of its failures that were held back to
-            // determine their cause, because that cause can no longer be determined.
+            // The target was removed or changed. Some of its failures may still be buffered while
+            // their cause is determined. That is no longer possible, so record them now.
             for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
                 self.recorder.record_result(&job.target, sample, job.started);
             }
@@ -134,8 +135,8 @@ impl Prober {
         self.path_wake.notify();
     }
 
-    /// Applies `update` to the monitor of the agent's network, and carries out the actions that the
-    /// monitor then requests.
+    /// Applies `update` to the `PathMonitor`, which tracks the state of the agent's network. Then
+    /// carries out any actions that the monitor requests.
     pub(super) fn update_path(&self, update: impl FnOnce(&mut PathMonitor<(Job, Sample)>, Mono)) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();

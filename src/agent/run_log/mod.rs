@@ -1,8 +1,8 @@
-//! The `runs.json` file, which records the last sequence number of each run, separately from the
-//! spool.
+//! The `runs.json` file, which stores the last sequence number of each run of the agent.
 //!
-//! It lets the agent detect that records are missing. This happens if a spool file was removed, or
-//! if a manager is restored from a backup and asks for records that the agent has already deleted.
+//! Because the file is separate from the spool, the agent can use it to detect missing records.
+//! Records are missing if a spool file was removed, or if a manager is restored from a backup and
+//! asks for records that the agent has already deleted.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,15 +14,16 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::InFlight;
 
-/// Maximum number of runs of the agent process to remember. Beyond this limit, the runs with the
-/// fewest records are dropped first. A full list takes about 70 KB.
+/// Maximum number of agent runs to remember. Beyond this limit, the runs with the fewest records
+/// are dropped first. A full list takes about 70 KB.
 ///
-/// Managers use the same limit for their list of runs whose records have been deleted.
+/// Managers apply the same limit to their list of runs whose records have been deleted.
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);
-/// Maximum number of in-flight record ranges (sent but not yet acknowledged) to remember per run.
-/// This leaves room for two per manager: one sent by this process, and one by an earlier process.
+/// Maximum number of in-flight (sent but unacknowledged) record ranges to remember per agent run.
+/// This allows two ranges per manager: one sent by the current agent process, and one by an earlier
+/// process.
 const IN_FLIGHT_MAX: usize = 16;
 
 /// One run of the agent, from process start to exit.
@@ -36,8 +37,8 @@ pub struct Run {
     /// The ranges of records that this process has sent, but that managers have not acknowledged
     /// yet.
     in_flight: Vec<InFlight>,
-    /// Record ranges that an earlier process had sent, and that were still unacknowledged when it
-    /// exited.
+    /// The ranges of records that an earlier agent process had sent, but that were still
+    /// unacknowledged when it exited.
     left_over: Vec<InFlight>,
 }
 
@@ -102,14 +103,15 @@ impl RunLog {
         self.save_at = Mono(0);
     }
 
-    /// Replaces the list of a run's record ranges that have been sent but not acknowledged.
+    /// Sets the ranges of records in `epoch` that have been sent but not yet acknowledged.
     pub fn set_in_flight(&mut self, epoch: Epoch, in_flight: Vec<InFlight>) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
             run.in_flight = in_flight;
         }
     }
 
-    /// Returns the ranges of a run that were sent to managers and are not acknowledged yet.
+    /// Returns the ranges of records in `epoch` that have been sent to managers but not yet
+    /// acknowledged.
     pub fn in_flight(&self, epoch: Epoch) -> Vec<InFlight> {
         let run = self.all.iter().find(|run| run.epoch == epoch);
         run.map(Run::all_in_flight).unwrap_or_default()
@@ -124,8 +126,8 @@ impl RunLog {
 }
 
 impl Run {
-    /// Returns the sent but unacknowledged record ranges of this process, followed by those of
-    /// earlier processes.
+    /// Returns the ranges of records that have been sent but not acknowledged. Ranges from this run
+    /// of the agent come first, followed by those left over from earlier runs.
     fn all_in_flight(&self) -> Vec<InFlight> {
         let mut all = self.in_flight.clone();
         all.extend(self.left_over.iter().filter(|range| !self.in_flight.contains(range)));

@@ -42,11 +42,11 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
 /// Maximum delay between writing a record and starting its sync.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
-/// The default maximum delay before a successful probe result is fsynced. It is longer than for
-/// other records, because each sync writes about 8 KiB and wears out flash storage.
+/// The default maximum delay before a successful probe result is fsynced. The delay is longer than
+/// for other records, because each sync writes about 8 KiB and wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
-/// The number of unsynced bytes at which successful probe results lose their usual longer sync
-/// delay, and are synced within [`SYNC_EVERY`] like other records.
+/// Successful probe results are normally synced less often than other records. Once this many bytes
+/// are unsynced, they too are synced within [`SYNC_EVERY`].
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
 /// Delay between attempts to write to a failing disk.
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
@@ -80,7 +80,7 @@ pub struct Spool {
     pub bell: Arc<Notifier>,
     /// The data directory.
     pub data: PathBuf,
-    /// The epoch of the current run.
+    /// The ID of the current run of the agent.
     pub epoch: Epoch,
     /// The position of the current run in the sequence of this agent's runs. Later runs have higher
     /// numbers.
@@ -197,9 +197,9 @@ impl Spool {
         all
     }
 
-    /// Appends roughly `bytes` bytes of records, up to sequence number `until`, to `out`. The
-    /// records come from the spool's files or its in-memory queue. Any that no longer exist are
-    /// replaced with a gap record, which marks them as missing.
+    /// Appends records to `out`, stopping at sequence number `until` or after roughly `bytes`
+    /// bytes. The records come from the spool's files or its in-memory queue. Any that no longer
+    /// exist are replaced with a gap record, which marks them as missing.
     pub fn read(
         &self,
         follower: &mut Follower,
@@ -397,8 +397,8 @@ impl Spool {
         self.keep_within_limit(last);
     }
 
-    /// Records the last sequence number that this agent process has stored durably. Also saves the
-    /// run log, which holds this number for every run of the agent, if a save is due.
+    /// Updates the run log with the last sequence number that the current run has stored durably.
+    /// Writes the run log to disk if a save is due.
     fn save_run_end(&self, last: u64) {
         let mut runs = lock(&self.runs);
         runs.record_last_seq(self.epoch, self.order, last);

@@ -1,7 +1,8 @@
-//! The in-memory queue of records that are not durable yet.
+//! The in-memory queue of records that are not yet safely on disk.
 //!
-//! The queue assigns sequence numbers, and holds each record until it is durable or every manager
-//! has acknowledged it. While the disk is failing, records are sent directly from the queue.
+//! The queue assigns sequence numbers, and holds each record until it has been synced or every
+//! manager has acknowledged it. While the disk is failing, records are sent directly from the
+//! queue.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::sys::journal::gap_line;
 pub const BATCH_BYTES: usize = 32 * 1024;
 /// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
-/// The capacity, in bytes, to which `Queue::lines` may shrink after records are removed from it.
+/// The minimum capacity, in bytes, that `Queue::lines` keeps when it is shrunk.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
 
 #[derive(Default)]
@@ -36,7 +37,8 @@ pub struct Queue {
     pub durable: u64,
     /// The sequence number of the last record that may be sent to managers. It never decreases.
     ready: u64,
-    /// Whether the unwritten records include anything but successful results.
+    /// Whether the unwritten records must be synced promptly, because they include something other
+    /// than successful results.
     is_urgent: bool,
     /// When the next sync is due.
     pub sync_at: Option<Mono>,
@@ -178,9 +180,9 @@ pub fn span_of(line: &str) -> SeqSpan {
     record::span(line.as_bytes()).expect("the queue holds only valid lines")
 }
 
-/// Returns `lines`, with a gap record prepended if there are records missing between sequence
-/// number `last` and the first line. Records can be missing because the queue drops them once every
-/// manager has them.
+/// Returns `lines`, preceded by a gap record if any records are missing between sequence number
+/// `last` and the first line. This can happen because the queue drops records once every manager
+/// has received them.
 pub fn with_leading_gap(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {

@@ -32,28 +32,28 @@ use crate::sys::log;
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// The number of reserve files, which are preallocated so that a summary of new records can be
-/// saved even when the disk is full. One file is used up each time the agent exits while the disk
-/// is full.
+/// The number of files that are preallocated so that a summary of new records can be saved even
+/// when the disk is full. One file is used up each time the agent exits with a full disk.
 const RESERVES: usize = 4;
 /// Maximum size of a reserve file, which is preallocated for use when the disk is full. A reserve
 /// file is a quarter of the segment size, up to this limit.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
-/// Minimum delay between writes to a reserve file, which is preallocated for use when the disk is
-/// full. To reduce wear on flash storage, the delay after a large write is longer: one second for
-/// every 2 KB written.
+/// Minimum delay between writes to the preallocated file that holds records while the disk is full.
+/// To reduce wear on flash storage, a large write extends the delay to one second for every 2 KB
+/// written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
 /// Maximum size of a file into which several summaries are merged. Merging saves space because
 /// every file occupies whole disk blocks.
 const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records to make room on a full disk. Other programs may
-/// take the freed space, so deleting without a pause could empty the spool for no gain.
+/// use up the freed space, so deleting continuously could empty the spool without solving the
+/// problem.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 /// The marker that is written after the last record in a preallocated reserve file.
 ///
-/// The file is overwritten in place, so the tail of an older line may follow the marker. The marker
-/// looks like the start of a header line, which makes readers skip the whole line instead of
-/// counting it as damaged.
+/// The file is overwritten in place, so the remains of an older line may follow the marker. The
+/// marker looks like the start of a header line, so readers skip those remains instead of reporting
+/// them as corrupt.
 const END: &str = "{\"base\":";
 
 /// The spool's size limits, and its preallocated files for use on a full disk.
@@ -99,9 +99,9 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
     recovered
 }
 
-/// Returns the header of the preallocated reserve file at `path`, if the file contains records that
-/// exist nowhere else. These are records that come after the last one in the segments of the same
-/// agent run.
+/// Returns the header of the preallocated reserve file at `path`, if the file holds the only copy
+/// of some records. That is the case if its last record is newer than any in the segments of the
+/// same agent run.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
@@ -115,12 +115,12 @@ fn is_blank(path: &Path) -> bool {
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
 }
 
-/// Overwrites the whole of a reserve file (a file preallocated for when the disk is full) with
-/// filler. If the write fails, the file is not used again until the agent restarts.
+/// Overwrites an entire reserve file with filler. Reserve files are preallocated for use when the
+/// disk is full. If the write fails, the file is not used again until the agent restarts.
 ///
-/// A partial erase would not be enough. A later run of the agent could write a shorter summary to
-/// the file, and since records don't identify their run, the leftover lines would be mistaken for
-/// that run's records.
+/// A partial erase would not be enough, because a later run of the agent could write a shorter
+/// summary to the file. Records don't identify their run, so the leftover lines would be mistaken
+/// for that run's records.
 fn erase(path: &Path) {
     let Some(stamp) = files::stamp(path) else {
         return;
@@ -161,8 +161,8 @@ impl SpaceLimits {
         }
     }
 
-    /// Writes `text` to this run's reserve, a file that was preallocated for use when the disk is
-    /// full. Returns `false` if there is no usable reserve, or if it is too small.
+    /// Writes `text` to this run's reserve file, which was preallocated for use when the disk is
+    /// full. Returns `false` if there is no usable reserve file, or if it is too small.
     fn write(&mut self, text: &str) -> bool {
         if !self.own_reserve.as_deref().is_some_and(files::exists) {
             self.own_reserve = reserves(&self.data).find(|path| is_blank(path));
@@ -202,9 +202,9 @@ impl Spool {
     /// when the disk is full. If the queue is more than half full, the summary also replaces the
     /// queued records.
     ///
-    /// Returns `true` if there is no need to free disk space, because the summary fit in the file
-    /// and the queue is now at most half full. Shortly after startup (until `grace_until`), the
-    /// summary is considered to fit even if there is no reserve file.
+    /// Returns `true` if the summary fit in the file and the queue is now at most half full, so
+    /// that there is no need to free disk space. Shortly after startup (until `grace_until`), a
+    /// missing reserve file is treated as if the summary had fit.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -312,9 +312,9 @@ impl Spool {
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
         boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
-        // Pass 0 for `singles`, so that an isolated failure never splits a target's successful
-        // probes into two summary entries. This saves space, but loses the exact time at which the
-        // target recovered.
+        // Pass 0 for `singles`, so that a target's successful probes stay in one summary entry even
+        // if an isolated failure lies between them. This saves space, but loses the exact time at
+        // which the target recovered.
         let text = compact(segment, &boundaries, 0);
         if let Some(text) = &text {
             if self.merge_summary(segment, text).unwrap_or(false) {
@@ -323,8 +323,8 @@ impl Spool {
             shrink(&segment.path, text)?;
         }
         // Mark the segment as compacted even if it couldn't be read or didn't shrink, so that it is
-        // deleted instead of being compacted again. A write error returns early above, which leaves
-        // the segment unmarked, to be retried after the next successful sync.
+        // deleted instead of being compacted again. After a write error, this line isn't reached,
+        // so compaction is retried after the next successful sync.
         lock(&self.index).mark_compacted(segment, text.as_deref())
     }
 }

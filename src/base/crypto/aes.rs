@@ -11,10 +11,10 @@ pub const BLOCKS: usize = 16;
 /// One row of the AES state for all 16 blocks, stored as eight bit planes. Word `i` holds bit `i`
 /// of each byte, at bit position `16 * column + block`.
 type Slices = [u64; 8];
-/// The bitsliced state: the four rows of all blocks.
+/// The bitsliced AES state of all 16 blocks, with one element for each of the state's four rows.
 type Sliced = [Slices; 4];
-/// Bitsliced elements of GF(16), each of which represents half a byte in the S-box. They are
-/// polynomials in z, modulo z^4 + z + 1.
+/// Bitsliced elements of GF(16), which are polynomials in z modulo z^4 + z + 1. The S-box
+/// represents each byte as two such elements.
 type Half = [u64; 4];
 
 pub struct Aes {
@@ -52,7 +52,8 @@ fn expand_key(key: &[u8]) -> Vec<u32> {
         let mut word = words[index - 1];
         if index % len == 0 {
             word = substitute_word(word.rotate_right(8)) ^ constant;
-            // Double the round constant in GF(256). It overflows a byte only with a 128-bit key.
+            // Double the round constant in GF(256). Only 128-bit keys need enough constants to
+            // reach 0x80, which doubles to 0x1b.
             constant = if constant == 0x80 { 0x1b } else { constant << 1 };
         } else if index % len == 4 {
             word = substitute_word(word);
@@ -113,13 +114,13 @@ fn substitute_and_shift(state: &Sliced) -> Sliced {
 }
 
 fn mix_columns(state: &Sliced) -> Sliced {
-    // XOR each row with the next one.
+    // XOR each row of the AES state with the next row, wrapping around at the end.
     let sums: Sliced = std::array::from_fn(|row| {
         std::array::from_fn(|bit| state[row][bit] ^ state[(row + 1) % 4][bit])
     });
     std::array::from_fn(|row| {
         let [a, b, c, d, e, f, g, h] = sums[row];
-        // Multiply by x, with x^8 = x^4 + x^3 + x + 1.
+        // Multiply by x in GF(256), reducing with x^8 = x^4 + x^3 + x + 1.
         let double = [h, a ^ h, b, c ^ h, d ^ h, e, f, g];
         let next = &state[(row + 1) % 4];
         let rest = &sums[(row + 2) % 4];

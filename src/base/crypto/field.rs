@@ -34,10 +34,12 @@ impl<const N: usize> PrimeField<N> {
         }
         let inverse = inverse.wrapping_neg();
         let mut field = PrimeField { prime, inverse, one: small(0), square: small(0) };
-        // Compute R * R modulo the prime, where R = 2^(64 * N). Start at the highest power of two
-        // below the prime, and keep doubling. Save R on the way, and stop at 2^N * R, which is 2^N
-        // in Montgomery form. Six squarings turn that into the Montgomery form of 2^(64 * N) = R,
-        // which is R * R.
+        // Compute R * R modulo the prime, where R = 2^(64 * N):
+        //
+        // 1. Start with the highest power of two below the prime.
+        // 2. Double it until it reaches 2^N * R, which is 2^N in Montgomery form. Save R on the
+        //    way.
+        // 3. Square it six times to get 2^(64 * N) = R in Montgomery form, which is R * R.
         let mut power = small(0);
         let mut count = bit_len(&prime) - 1;
         power[count / 64] = 1 << (count % 64);
@@ -122,8 +124,8 @@ impl<const N: usize> PrimeField<N> {
         subtract_limbs(limbs, self.prime).1 != 0
     }
 
-    /// Reduces a number by subtracting the prime once, unless the number is already less than the
-    /// prime. `top` is the carry: the number's extra limb above `limbs`.
+    /// Subtracts the prime from a number once, unless the number is already less than the prime.
+    /// The number consists of `limbs` and the carry limb `top`.
     const fn reduced(&self, limbs: Number<N>, top: u64) -> Number<N> {
         let (difference, borrow) = subtract_limbs(limbs, self.prime);
         select(borrow.wrapping_add(top), limbs, difference)

@@ -76,7 +76,8 @@ pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(out.into_bytes())
 }
 
-/// Returns the single value in a file, such as a token, without surrounding whitespace or quotes.
+/// Decodes a file that holds a single value, such as a token, and strips surrounding whitespace and
+/// quotes.
 pub fn single_value(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&normalize(bytes)).trim().trim_matches(QUOTES).to_string()
 }

@@ -145,9 +145,9 @@ impl Zone {
 
     /// Parses a POSIX `TZ` rule, and uses the rule as the zone's name.
     ///
-    /// POSIX offsets are positive west of Greenwich, so `JST-9` means UTC+9. Because this is easy
-    /// to misread, a rule that has an offset but no DST gets a name that also shows the
-    /// conventional sign, here `<+09>-9`. This is the form that the configuration accepts.
+    /// POSIX offsets are positive west of Greenwich, so `JST-9` means UTC+9. This is easy to
+    /// misread, so if a rule has an offset but no DST, its name is rewritten to show the
+    /// conventional sign too: `JST-9` becomes `<+09>-9`. The configuration accepts this form.
     pub fn from_posix_rule(text: &str) -> Option<Zone> {
         let rule = Rule::parse(text)?;
         if rule.is_unambiguous(text) {
@@ -162,7 +162,7 @@ impl Zone {
         Some(Zone::with_rule(&name, rule))
     }
 
-    /// Parses a POSIX `TZ` rule as the zone called `name`.
+    /// Creates a zone called `name` from a POSIX `TZ` rule. Returns `None` if the rule is invalid.
     pub(crate) fn from_named_rule(name: &str, rule: &str) -> Option<Zone> {
         Some(Zone::with_rule(name, Rule::parse(rule)?))
     }

@@ -28,9 +28,9 @@ struct Dst {
 struct Transition {
     month: i64,
     /// The week of the month, from 1 to 5, where 5 means the last week. `day` is then a weekday,
-    /// with 0 for Sunday.
+    /// where 0 is Sunday.
     ///
-    /// A `week` of 0 means that `day` is instead a day number, with 1 for the first of `month`.
+    /// If `week` is 0, `day` instead counts days from the start of `month`, beginning at 1.
     week: i64,
     day: i64,
     /// The local time of the transition, in seconds since midnight.

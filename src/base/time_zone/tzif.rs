@@ -60,8 +60,8 @@ fn read_block<'f>(rest: &mut &'f [u8], time_len: usize) -> Option<Block<'f>> {
         *count = usize::try_from(read_signed(bytes)).ok()?;
     }
     let [ut_flags, standard_flags, leap_seconds, transitions, types, abbreviation_bytes] = counts;
-    // Reject files with leap seconds, because they are meant for system clocks that don't keep Unix
-    // time.
+    // Reject files with leap seconds. They assume a system clock that counts leap seconds, which
+    // Unix time does not.
     if leap_seconds > 0 {
         return None;
     }

@@ -102,7 +102,7 @@ const DAY_S: u64 = 86_400;
 const DATE_LEN: usize = "YYYY-MM-DD".len();
 const DATE_TIME_LEN: usize = "YYYY-MM-DDTHH:MM:SS".len();
 
-/// The characters that can start a timestamp's zone: `Z`, `UTC` or an offset.
+/// The characters that can start a timestamp's time zone suffix, which is `Z`, `UTC` or an offset.
 const ZONE_STARTS: [char; 5] = ['Z', 'z', 'U', '+', '-'];
 
 /// Parses a duration such as `250ms`, `10s` or `1h30m`.

@@ -25,7 +25,8 @@ use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::{Name, Wall};
 
-/// The placeholder for agent names that must be hidden from a receiver.
+/// The placeholder that replaces an agent's name in alerts to a receiver that isn't allowed to see
+/// that agent.
 const OTHER_AGENTS: &str = "others";
 /// Maximum number of targets listed by name for one cause.
 const TARGETS_NAMED_MAX: usize = 20;
@@ -46,10 +47,10 @@ pub struct Incident {
 
 object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 
-/// The inputs that one alert receiver uses to decide when to report targets that can't be checked.
+/// The inputs for deciding when to tell an alert receiver about targets that can't be checked.
 pub(super) struct Observer<'a> {
-    /// The targets that agents can't check, limited to those that the receiver is subscribed to and
-    /// that no other alert already explains.
+    /// The targets that agents can't check. A target is included only if the receiver is subscribed
+    /// to it and no other alert already explains the problem.
     pub spots: &'a [BlindSpot<'a>],
     pub sight: &'a dyn Fn(&Name) -> Visibility,
     pub group_wait: Duration,
@@ -159,9 +160,9 @@ impl Incident {
         }
     }
 
-    /// Returns whether `spot`, a target that an agent can't check, belongs to this incident. It
-    /// does if the agent and the cause are the same, and the target hasn't been checked
-    /// successfully since the incident was reported.
+    /// Returns whether this incident includes `spot`, a target that an agent can't check. The agent
+    /// and the cause must match, and the target must not have been checked successfully since the
+    /// incident was reported.
     fn covers(&self, spot: &BlindSpot<'_>) -> bool {
         self.agent == *spot.agent
             && self.cause == spot.cause
@@ -207,8 +208,8 @@ impl AgentReview {
     /// Returns `Trouble` if the agent has an open incident (a set of targets that it can't check),
     /// and `Fine` otherwise.
     ///
-    /// Returns `None` instead of `Trouble` if all affected targets are muted and no incident has
-    /// just opened or ended, because there is then nothing to announce.
+    /// Returns `None` if there is an open incident but nothing to announce, because all affected
+    /// targets are muted and no incident has just opened or ended.
     pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();

@@ -1,8 +1,9 @@
-//! Alerting: decides what each receiver is sent, both live and in a rehearsal over past results.
+//! Decides which alerts to send to each receiver, either live or in a rehearsal (a dry run over
+//! past results).
 //!
-//! ```text
-//! board ─► difference from the last message (receiver) ─► save, then deliver (dispatcher)
-//! ```
+//! The `receiver` module compares the current state of targets and agents with what each receiver
+//! was last told, and builds a message from the differences. The `dispatcher` module saves the
+//! message and then delivers it.
 
 mod coverage;
 pub mod dispatcher;

@@ -25,8 +25,8 @@ use crate::model::alert::{Change, Subject};
 use crate::model::maintenance::Span;
 use crate::model::{Certificate, Wall};
 
-/// Maximum time to delay announcing a target's outage while it is unclear whether the real cause is
-/// the agent's uplink or one of the target's dependencies.
+/// Maximum delay before a target's outage is announced. The announcement is delayed while the real
+/// cause might be the agent's uplink or one of the target's dependencies.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
 /// Maximum time to wait for an agent's first report on a target.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
@@ -53,7 +53,7 @@ impl SubjectIndex {
     }
 }
 
-/// A finished outage.
+/// The period of an outage that has ended, and the outage's sequence number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FinishedOutage {
     /// The outage's sequence number, or 0 if it triggers no notification. Outages are numbered from
@@ -72,13 +72,13 @@ pub(super) struct AnnouncedTarget {
     pub announced: Option<TimedCondition>,
     /// The last announced condition of the target's TLS certificate.
     pub certificate: Option<TimedCondition>,
-    /// The last announced partial-outage condition of the target. An example of a partial outage is
-    /// a target that is down for only some of its agents.
+    /// What was last announced about whether the target has a partial outage, such as being down
+    /// for only some of its agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
-    /// When the target must next be evaluated. This is when its certificate crosses an expiry
-    /// threshold, or when its agents have disagreed for long enough to declare a partial outage.
+    /// When the target must next be evaluated: either when its certificate crosses an expiry
+    /// threshold, or when its agents have disagreed for long enough to count as a partial outage.
     pub timer_at: Option<Wall>,
     pub muted: Option<Cause>,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
@@ -92,8 +92,7 @@ pub(super) struct AnnouncedTarget {
     /// can appear to have been down.
     pub is_new: bool,
     /// When the target became stale (no recent results) or unknown (inconclusive results). `None`
-    /// while it is in any other state, or is a heartbeat that is still waiting for its first
-    /// check-in.
+    /// in any other state, and for a heartbeat that is still waiting for its first check-in.
     pub lost_at: Option<Wall>,
     /// When the target last returned to a known state after being stale or unknown, or `Wall(0)` if
     /// it never has.
@@ -101,15 +100,16 @@ pub(super) struct AnnouncedTarget {
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
     /// The parts of the target's outages that don't count as downtime, oldest first. These are
-    /// periods in which its state was not known, and maintenance windows that are excluded from
-    /// uptime.
+    /// periods in which the target's state was unknown, and maintenance windows that are excluded
+    /// from the uptime calculation.
     pub gaps: Vec<Span>,
 }
 
 impl Board {
-    /// Emits an event if `current` differs from the last condition that was announced for `what`.
+    /// Emits an event if `current` differs from the last condition that was announced for the
+    /// subject `what`.
     ///
-    /// Does nothing if `current` is `None`, which means that the condition is not known.
+    /// Does nothing if the current condition is unknown (`None`).
     pub(super) fn announce(
         &mut self,
         what: SubjectIndex,
@@ -128,8 +128,8 @@ impl Board {
         }
         let previous = announced.replace(current);
 
-        // Don't emit an event for a subject that starts out healthy. Agents are the exception:
-        // their first condition is always announced.
+        // Don't emit an event if the first condition seen is healthy, except for an agent. An
+        // agent's first condition is always announced.
         let is_agent = matches!(what, SubjectIndex::Agent(_));
         if previous.is_none() && current.condition == Condition::Fine && !is_agent {
             return;
@@ -144,7 +144,7 @@ impl Board {
     /// still flapping after an announced outage, because that outage is treated as ongoing.
     pub(super) fn target_condition(&self, target: TargetNo, now: Wall) -> Option<TimedCondition> {
         let timeline = self.timelines.target(target);
-        // Return `None` if the target is stale, unknown or unreachable.
+        // Return `None` if the target's state is `Stale`, `Unknown` or `Unreachable`.
         timeline.state().is_responding()?;
         let (state, since) = timeline.latest()?;
         let down_since = self.targets[target].announced_down();
@@ -185,9 +185,9 @@ impl Board {
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns the target's state, based only on reliable evidence. An agent's report that the
-    /// target is down is ignored if the agent's latest probe succeeded, or if an outage of its
-    /// uplink or of one of the target's dependencies could explain the failures.
+    /// Returns the target's state, based only on reliable evidence. An agent that reports the
+    /// target as down is ignored if its latest probe succeeded. It is also ignored if the failures
+    /// could be due to an outage of its uplink or of a dependency of the target.
     fn certain_state(&self, target: TargetNo) -> State {
         let states = self.plan.rows_of(target).map(|row| match self.timelines.row(row).state() {
             State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
@@ -215,7 +215,8 @@ impl Board {
     }
 
     /// Returns whether an agent's failures to reach `target` could be explained by an outage of the
-    /// agent's uplink, or of a target that `target` depends on.
+    /// agent's uplink or of one of the target's dependencies. `row` identifies the agent-target
+    /// pair.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
         let since = self.timelines.row(row).latest().map(|(_, since)| since);
         let anchors = self.anchors_for(row);
@@ -224,9 +225,9 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the anchors (the targets that test an agent's uplink) for the agent of the
-    /// agent-target pair `row`. Returns an empty list if `row` is a heartbeat check, because an
-    /// uplink outage doesn't suppress heartbeat failures.
+    /// Returns the targets that test the uplink of `row`'s agent, as agent-target pairs. The list
+    /// is empty if `row` is a heartbeat check, because an uplink outage doesn't suppress heartbeat
+    /// failures.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -239,8 +240,8 @@ impl Board {
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.timelines.row(row).state() {
             State::Stale => false,
-            // If the state is still unknown, count this agent-target pair only if its latest probe
-            // failed. In that case the target may be down, with too few failures so far to confirm
+            // If the state is still unknown, treat the pair as being probed only if its latest
+            // probe failed. The target may then be down, but without enough failures yet to confirm
             // it.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
@@ -318,8 +319,7 @@ impl Board {
         }
     }
 
-    /// Returns the per-agent state of `target` for each agent whose results are consistent with
-    /// `condition`.
+    /// Returns the agent-target pairs of `target` whose results are consistent with `condition`.
     pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {

@@ -22,7 +22,7 @@ use crate::model::{Rules, Wall};
 
 /// Maximum number of agents or targets listed by name in one description.
 pub const MAX_LISTED_NAMES: usize = 4;
-/// Maximum number of targets that are named in the message that an agent can't check them.
+/// Maximum number of targets listed by name when reporting which targets an agent can't check.
 const LOST_MAX: usize = 20;
 
 impl Board {
@@ -66,7 +66,8 @@ impl Board {
         }
     }
 
-    /// Returns the time zone of the subject's group, or that of the fleet.
+    /// Returns the time zone of the group that the agent or target `subject` belongs to, falling
+    /// back to the fleet's time zone.
     fn zone_of(&self, subject: SubjectIndex) -> &Zone {
         let group = match subject {
             SubjectIndex::Agent(agent) => self.agents[agent].groups.first(),

@@ -34,8 +34,8 @@ pub(super) struct DirtySet {
     /// One timer per agent-target pair, set to the earliest time at which the pair's last result
     /// can become out of date.
     stale: BTreeSet<(Wall, RowNo)>,
-    /// For each target, when to re-evaluate it because a certificate expiry warning or the
-    /// announcement of a partial outage becomes due.
+    /// Timers for re-evaluating targets. Each one fires when a certificate expiry warning or a
+    /// partial outage is due to be announced.
     steps: BTreeSet<(Wall, TargetNo)>,
     /// The silences and maintenance windows that were active in the last evaluation round. `None`
     /// forces the next round to recompute which targets and agents are muted.
@@ -107,9 +107,9 @@ impl Board {
             }
         }
 
-        // Each staleness timer fires when the next result of an agent-target pair is overdue. If a
-        // result has arrived since the timer was set, it would fire too early. Reschedule such
-        // timers until the earliest one in the queue is accurate.
+        // Each timer is set for when an agent-target pair's next result becomes overdue. A timer is
+        // too early if a result has arrived since it was set, so reschedule timers until the first
+        // one in the queue is accurate.
         while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
             row.stale_timer_at = Wall(0);
@@ -172,7 +172,8 @@ impl Board {
         self.set_timer(target, expiry_step.into_iter().chain(partly_at).min());
     }
 
-    /// Adds a target to [`DirtySet::failing`] or removes it, according to its announced conditions.
+    /// Adds a target to [`DirtySet::failing`] if it has an announced problem, and removes it
+    /// otherwise.
     fn update_failing(&mut self, target: TargetNo) {
         let known = &self.targets[target];
         let facts = [known.announced, known.certificate, known.partial_outage];

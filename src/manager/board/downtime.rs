@@ -30,8 +30,8 @@ impl Board {
             timeline.changes.iter().find(|(_, state)| state.is_responding().is_some());
         let Some((first_result, _)) = first_result else { return };
 
-        // Recompute the periods without measurements from `horizon` on, where the timeline is
-        // complete. Results that arrived late may have filled some of these gaps.
+        // The timeline is only complete from `horizon` on. Recompute the gaps in the measurements
+        // after that time, because late results may have filled some of them.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in known.iter().filter(|gap| gap.from < horizon) {
@@ -79,7 +79,7 @@ fn is_problem(state: State) -> bool {
     matches!(state, State::Down | State::Slow)
 }
 
-/// Returns the periods in which the target's state was unknown after it had last been seen down or
+/// Returns the periods in which the target's state was unknown and its last known state was down or
 /// slow.
 fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();

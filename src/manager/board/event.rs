@@ -27,8 +27,8 @@ use crate::model::{Name, Wall};
 pub const EVENTS_MAX: usize = 200;
 /// Maximum number of finished outages kept per target.
 const ENDED_MAX: usize = 64;
-/// How long after one agent connects to keep waiting for the other agents, which may be about to
-/// connect and deliver older results.
+/// How long to wait for a target's other agents after one of them connects. The others may be about
+/// to connect too, and deliver older results.
 const OTHERS_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum number of finished outages kept in total for targets that have left the fleet.
 const REMOVED_OUTAGES_MAX: usize = 1_000;
@@ -93,8 +93,8 @@ impl Board {
 
     /// Returns the recent events and announced conditions, to be saved for [`Board::from_saved`].
     pub fn saved_announcements(&self) -> SavedAnnouncements {
-        // Start from the announcements that were loaded from disk at startup. They would otherwise
-        // be lost if this is called before a fleet has been loaded.
+        // Start from the announcements that were read from disk at startup, so that they aren't
+        // lost if no fleet has been loaded yet.
         let mut saved = self.saved_state.clone().unwrap_or_default();
         saved.events = self.events_after(0);
         saved.ended = self.ended;
@@ -125,8 +125,9 @@ impl Board {
         saved
     }
 
-    /// Applies the state saved before a restart to the current fleet. Also restores the finished
-    /// outages of targets that were removed and have been added back.
+    /// Restores which conditions had been announced before the manager restarted, matching them to
+    /// the current fleet. Also restores the finished outages of targets that were removed and have
+    /// been added back.
     pub(super) fn restore_announced(&mut self) {
         let before = self.saved_state.take();
         let catalogue = Arc::clone(&self.catalogue);
@@ -270,12 +271,12 @@ impl Board {
         !pending.is_empty()
     }
 
-    /// Returns whether a finished outage can be recorded without waiting for more records. This is
-    /// the case if any of the following is true:
+    /// Returns whether a finished outage can be recorded without waiting for more probe results.
+    /// This is the case if any of the following is true:
     ///
-    /// - No future records can change it.
-    /// - It was already announced.
-    /// - It triggers no notification.
+    /// - Results that arrive later can't change the outage.
+    /// - The outage was already announced.
+    /// - The outage triggers no notification.
     fn is_certain(&self, target: TargetNo, outage: &Span, now: Wall) -> bool {
         // If the outage starts at the very beginning of the timeline, treat its start time as
         // unknown, because it may have begun earlier.
@@ -296,7 +297,7 @@ impl Board {
     /// Records a finished outage, and emits an event for it if it was never announced.
     fn record_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
         let Span { from, until } = outage;
-        // Check whether the target was muted at the end of the outage, because that is when the
+        // Use the target's mute state at the end of the outage, because that is when the
         // notification would have been sent.
         let last_moment = until.before(Duration::from_millis(1));
         let is_muted = muted.cause(self.name_and_group(target), last_moment).is_some();
@@ -315,8 +316,8 @@ impl Board {
         outages.push(ended);
     }
 
-    /// Announces the end of the target's last announced outage, if the target has recovered but has
-    /// already gone down again.
+    /// Announces the target's recovery from its last announced outage, if a new outage has already
+    /// begun.
     pub(super) fn announce_previous_recovery(&mut self, target: TargetNo, now: Wall) {
         let timeline = self.timelines.target(target);
         if timeline.state() != State::Down || timeline.flapping(now).is_some() {

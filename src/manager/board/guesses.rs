@@ -3,8 +3,8 @@
 //! An agent that has no gateway or ISP router to ping assumes that its connection is down when
 //! several addresses stop responding together. If an agent at another location sees the same
 //! targets fail while both agents stay connected to the manager, the targets are at fault instead.
-//! The manager then tells the agent that it was wrong. It doesn't correct the agent's results
-//! afterwards, so a stored result never has to be reinterpreted.
+//! The manager then tells the agent to retract its conclusion. Results that the agent has already
+//! recorded are left unchanged, so a stored result never has to be reinterpreted.
 
 use std::time::Duration;
 
@@ -14,14 +14,14 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// Minimum number of targets that two agents at different locations must both see failing. Only
-/// then are the failures blamed on the targets, rather than on an agent's internet connection.
+/// Minimum number of targets that must fail for two agents at different locations before the
+/// failures are blamed on the targets rather than on an agent's internet connection.
 const SHARED_MIN: usize = 2;
-/// How often to check whether results from other agents disprove an agent's suspicion that its
-/// internet connection is down.
+/// How often to compare an agent's suspected internet outage with the results of other agents,
+/// which may disprove it.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the manager repeats its message to an agent that wrongly suspects that its internet
-/// connection is down. The agent trusts each message only for a limited time.
+/// How often the manager reminds an agent that its internet connection works, while the agent
+/// wrongly suspects an outage. The agent trusts each reminder only for a limited time.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
 /// How long to delay announcing a suspected outage of an agent's internet connection, so that
 /// agents at other locations can disprove it.
@@ -39,8 +39,9 @@ pub(super) struct Guess {
 }
 
 impl LiveAgent {
-    /// Returns when the agent's internet connection went down, if the agent only inferred this from
-    /// unresponsive hosts and has no router to ping for confirmation. Returns `None` otherwise.
+    /// Returns when the agent's internet connection went down, if that outage is only a guess. An
+    /// agent has to guess from unresponsive hosts when it has no router to ping. Returns `None` if
+    /// there is no outage, or if it is not a guess.
     fn guessed_since(&self, now: Wall) -> Option<Wall> {
         let fault = self.connected_link()?.path?.line?;
         (fault.evidence == PathEvidence::Guess).then(|| self.clock(now)(fault.since))
@@ -64,8 +65,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Finds the agents that wrongly suspect that their internet connection is down, and returns
-    /// those that are due to be notified. Call this in every evaluation round.
+    /// Returns the agents that should now be told that they are wrong to suspect an internet
+    /// outage. Call this in every evaluation round.
     pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         let mut overruled = Vec::new();
         for index in AgentNo::all(&self.agents) {
@@ -89,9 +90,9 @@ impl Board {
 
     /// Returns the internet outage that an agent suspects, if any.
     ///
-    /// Once the manager has told an agent that its connection works, the agent stops reporting the
-    /// outage. This function keeps returning that outage for as long as the agent has no router to
-    /// ping, so that the manager keeps checking its conclusion and repeating it to the agent.
+    /// An agent stops reporting its suspicion once the manager has overruled it. The suspicion is
+    /// still returned for as long as the agent has no router to ping, so that the manager keeps
+    /// rechecking its decision and repeating it to the agent.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {
@@ -127,8 +128,8 @@ impl Board {
 
     /// Returns whether an agent at another location confirms this agent's failures.
     ///
-    /// Of the targets that are failing for this agent, only those that both agents probe are
-    /// compared. Most of them, and at least `SHARED_MIN`, must be failing for the other agent too.
+    /// The comparison covers the targets that both agents probe and that are failing for this
+    /// agent. Most of them, and at least `SHARED_MIN`, must be failing for the other agent too.
     /// Only results that arrived after `since` are used, because they prove that the other agent
     /// stayed connected.
     fn has_witness(&self, index: AgentNo, since: Wall) -> bool {

@@ -22,11 +22,13 @@ pub struct LinkState {
     pub connected: bool,
     /// When the agent last connected or disconnected.
     pub since: Wall,
-    /// The last connection error while disconnected, or empty if there has been none.
+    /// The latest connection error since the agent disconnected, or an empty string if there is
+    /// none.
     pub last_error: String,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
-    /// The addresses of the latest connection. The built-in agent has none.
+    /// The IP addresses at both ends of the agent's latest connection. Always `None` for the
+    /// built-in agent.
     pub(crate) origin: Option<Origin>,
     /// How many milliseconds the agent's clock is ahead of the manager's, as measured in this
     /// session.
@@ -36,7 +38,8 @@ pub struct LinkState {
     /// The end of the agent's backlog: the position (epoch and sequence number) of the newest
     /// record that it had when it connected.
     pub(crate) backlog_end: Option<(Epoch, u64)>,
-    /// The number of records in the agent's on-disk spool, including those already fetched.
+    /// The number of records in the agent's on-disk spool, including those that the manager has
+    /// already fetched.
     pub held: u64,
     /// The revision of the agent's active configuration, or empty if it has none.
     pub revision: String,
@@ -54,8 +57,8 @@ pub struct LinkState {
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.
     pub path: Option<PathState>,
-    /// A message for the user that says since when the manager has been unable to store the agent's
-    /// results, and why. `None` if storage works.
+    /// If the manager can't store the agent's results, a message for the user that says why and
+    /// since when.
     pub unstored: Option<String>,
     /// The number of targets whose host names can't be resolved, including those that are still
     /// being probed using a cached address.
@@ -65,8 +68,8 @@ pub struct LinkState {
     pub stale: Vec<Name>,
     /// The agent's version, if it differs from the manager's.
     pub version: Option<String>,
-    /// The address of the agent's `--http` listener, to which jobs send their check-ins, if it has
-    /// one.
+    /// The address of the agent's `--http` server, if any. Jobs send their heartbeat check-ins to
+    /// this address.
     pub http: Option<SocketAddr>,
 }
 

@@ -87,7 +87,8 @@ pub(super) struct LiveRow {
     /// Whether the agent has reported on the target since the manager began tracking this pair.
     pub reported: bool,
     pub is_stale: bool,
-    /// When probing began with the current settings, or when the manager started if that is later.
+    /// When probing began with the current settings or when the manager started, whichever is
+    /// later.
     pub started_at: Wall,
     /// The start time of the latest probe that showed whether the target is up or down.
     pub usable_at: Wall,
@@ -95,8 +96,8 @@ pub(super) struct LiveRow {
     pub is_skipped: bool,
     /// Whether this agent-target pair is queued for the next evaluation round.
     pub is_dirty: bool,
-    /// When to check next whether the last result has become stale, or zero if no check is
-    /// scheduled.
+    /// The time of the next check for whether the latest result is too old to use, or zero if no
+    /// check is scheduled.
     pub stale_timer_at: Wall,
     /// The most recent results, oldest first.
     pub recent: VecDeque<CompactLatency>,
@@ -227,8 +228,8 @@ impl LiveRow {
             Some(last) if (began..finding.at).contains(&last.at) => {
                 (count_intervals(finding.at.since(last.at), interval), finding.at)
             }
-            // Assume that there was one result at `began`, and one more for each probe interval
-            // since.
+            // Estimate the number of results: one at `began`, plus one for each probe interval that
+            // has passed since then.
             _ => (count_intervals(finding.at.since(began), interval).saturating_add(1), began),
         };
         let streak = Streak {
@@ -264,8 +265,8 @@ impl LiveRow {
         }
     }
 
-    /// Returns whether the latest result shows that the target is a heartbeat check that is waiting
-    /// for its job's first check-in.
+    /// Returns whether the target is a heartbeat that is still waiting for its job's first
+    /// check-in, according to the latest result.
     pub fn is_waiting(&self) -> bool {
         let Some(RowResult { why: Some(why), text, .. }) = &self.last else {
             return false;
@@ -329,8 +330,8 @@ impl LiveRow {
     }
 
     /// Prepares this agent-target pair for a full re-evaluation by marking its timelines as
-    /// changed. Also clears its dirty flag and its staleness timer, so that the pair can be queued
-    /// and the timer can be set again.
+    /// changed. Also resets `is_dirty` and `stale_timer_at`, so that the pair can be queued and its
+    /// timer set again.
     pub fn invalidate(&mut self) {
         self.mark_changed();
         self.is_dirty = false;
@@ -367,8 +368,9 @@ impl LiveRow {
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         let changed = std::mem::take(&mut timeline.changed);
         let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        // Skip the rebuild only if nothing has changed and the results are not stale, either now or
-        // at the previous call. A result that arrives late can move the start of a stale period.
+        // Skip rebuilding the timeline if it is unchanged. Always rebuild it if the results are
+        // stale or were stale at the previous call, because a late result can move the start of the
+        // stale period.
         if !changed && !was_stale && !is_stale {
             return None;
         }

@@ -78,7 +78,7 @@ pub use crate::compat::in_manager_board::*;
 /// Maximum number of recent results kept per agent and target, for statistics and the sparkline.
 const RECENT_MAX: usize = 128;
 
-/// The state of an agent, apart from its results for individual targets.
+/// The state of an agent, excluding its results for individual targets.
 #[derive(Debug, Default)]
 struct LiveAgent {
     name: Name,
@@ -121,8 +121,7 @@ pub struct Board {
     agent_nos: HashMap<Name, AgentNo>,
     /// One entry per agent-target pair, sorted by target name and then by agent name.
     rows: Vec<LiveRow>,
-    /// The announced state of each target, sorted by target name. This is the same order as in
-    /// `plan`.
+    /// The last announced state of each target, sorted by target name like the targets in `plan`.
     targets: Vec<AnnouncedTarget>,
     /// The targets that no agent probes, sorted by name.
     unassigned: Vec<UnassignedTarget>,
@@ -131,7 +130,7 @@ pub struct Board {
     dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
-    /// The sequence number of the most recently reported finished outage. Muted and suppressed
+    /// The sequence number that was last assigned to a finished outage. Muted and suppressed
     /// outages are not numbered.
     ended: u64,
     /// The announcements that were saved before a restart, if any. They are kept here until the
@@ -144,8 +143,8 @@ pub struct Board {
     /// Whether stored results are still being replayed. Evaluation is paused meanwhile, so that
     /// nothing is decided from partial data.
     pub is_loading_history: bool,
-    /// For each alert receiver and export: its condition (`None` if unknown) and, if it is failing,
-    /// the reason.
+    /// The condition of each alert receiver and export, or `None` if it is unknown. The string
+    /// gives the reason if the receiver or export is failing.
     pub receivers: BTreeMap<Subject, (Option<TimedCondition>, String)>,
     /// The manager's name, or `None` while the manager is not storing incoming results.
     pub storing_manager: Option<Name>,
@@ -157,9 +156,9 @@ pub struct Board {
     started_at: Wall,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// The values that determine when the next result is overdue: the arrival time of the last
-    /// conclusive result, and the shortest probe interval of the targets that produce such results.
-    /// A result is conclusive if it shows a target to be up or down.
+    /// The arrival time of the last result that showed a target to be up or down, and the shortest
+    /// probe interval of the targets that produce such results. Together, they determine when the
+    /// next result is overdue.
     last_usable_result: (Wall, Duration),
     /// Whether the records come from a replay of stored history instead of from live agents.
     pub(crate) is_rehearsal: bool,
@@ -215,8 +214,9 @@ impl Board {
         }
     }
 
-    /// Resets the last sequence number received from the agent in `epoch` to `seq`. Otherwise,
-    /// after an agent is restored from a snapshot, its new results would be ignored as outdated.
+    /// Rewinds the agent's last received sequence number in `epoch` to `seq`. This is needed after
+    /// an agent is restored from a snapshot, because its new results would otherwise be ignored as
+    /// outdated.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
         let Some(agent) = self.agent_mut(name) else { return };
         if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
@@ -260,8 +260,8 @@ impl Board {
     /// Applies a record from an agent. The record need not be recent, and may come from the stored
     /// history.
     ///
-    /// If the record is a probe result, returns the index of its agent-target pair. Returns `None`
-    /// for a result from a backlog if newer results have already arrived.
+    /// If the record is a probe result, returns the index of its agent-target pair. If that result
+    /// is part of a backlog and newer results have already arrived, returns `None` instead.
     pub fn replay_record(
         &mut self,
         name: &Name,
@@ -340,8 +340,8 @@ impl Board {
         self.update_rows_of(agent, |row| row.timeline.set_start(since));
     }
 
-    /// Applies `change` to the agent's state for each of its targets, and queues those targets for
-    /// re-evaluation.
+    /// Applies `change` to every agent-target pair that involves `agent`, and queues those targets
+    /// for re-evaluation.
     fn update_rows_of(&mut self, agent: &Name, change: impl Fn(&mut LiveRow)) {
         let rows = (0..).map(RowNo).zip(&mut self.rows).filter(|(_, row)| row.agent == *agent);
         for (no, row) in rows {
@@ -372,13 +372,12 @@ impl Board {
             .collect()
     }
 
-    /// Shifts the stored timestamps to compensate for a step of `by_ms` in the manager's clock, so
-    /// that elapsed times stay correct.
+    /// Shifts the stored timestamps after the manager's clock was stepped by `by_ms` milliseconds,
+    /// so that elapsed times stay correct.
     ///
-    /// After a forward step, timestamps from before the manager started are left unchanged. Such a
-    /// step typically occurs on a host without a real-time clock, which boots with its clock in the
-    /// past and then corrects it. The timestamps that it saved before the reboot were right all
-    /// along.
+    /// A forward step doesn't affect timestamps from before the manager started. Such a step is
+    /// typical of a host without a real-time clock, which boots with its clock in the past and then
+    /// corrects it. The timestamps saved before the reboot are already correct.
     pub fn shift_times(&mut self, by_ms: i64) {
         let since = if by_ms > 0 { self.started_at } else { Wall(0) };
         for row in &mut self.rows {

@@ -31,10 +31,10 @@ impl LiveAgent {
 
 impl Board {
     /// Returns the targets that a new agent connecting from `origin` should not probe, because
-    /// their loopback or private address would refer to a different device there.
+    /// their loopback or private address would refer to a different device on that agent's network.
     ///
-    /// Only targets that are up are returned. Each is listed with the agents that can currently
-    /// reach it, so that it can be restricted ("pinned") to them.
+    /// Only targets that are up are returned. Each comes with the agents that can currently reach
+    /// it, so that the caller can restrict ("pin") the target to those agents.
     pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
         let mut found = Vec::new();
         if !origin.is_outside() {
@@ -75,7 +75,8 @@ impl Board {
         found
     }
 
-    /// Returns whether the target was responding to this agent when its state was last known.
+    /// Returns whether the target was responding, according to the latest known state of the
+    /// agent-target pair `row`.
     fn last_reached(&self, row: RowNo) -> bool {
         let latest = self.timelines.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))

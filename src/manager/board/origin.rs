@@ -10,7 +10,7 @@ use crate::base::units::AddressScope;
 pub(crate) struct Origin {
     agent: IpAddr,
     manager: IpAddr,
-    /// Whether the agent is behind NAT, because the address that it reports for itself differs from
+    /// Whether the agent is behind NAT, meaning that the address it reports for itself differs from
     /// the one that the manager sees.
     is_translated: bool,
 }

@@ -21,10 +21,10 @@ impl Board {
     /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
     /// seeing different certificates.
     ///
-    /// Returns `(condition, delay_end)`. `condition` says whether there is a partial outage, and is
-    /// `None` if that can't be determined. A disagreement between the agents is ignored until it
-    /// has lasted for [`PARTIAL_OUTAGE_DELAY`]. While this delay is running, `delay_end` is the
-    /// time at which it ends.
+    /// Returns `(condition, delay_end)`. `condition` says whether there is a partial outage, or is
+    /// `None` if that is unknown. A disagreement between agents only counts once it has lasted for
+    /// [`PARTIAL_OUTAGE_DELAY`]. Until then, `delay_end` is the time at which it will start to
+    /// count.
     pub(super) fn evaluate_partial_outage(
         &mut self,
         target: TargetNo,
@@ -77,8 +77,8 @@ impl Board {
         is_confirmed.then_some(fact)
     }
 
-    /// Describes how the agents disagree, such as `not from attic: connect to 10.0.0.7:443: timed
-    /// out after 3s`.
+    /// Describes how the agents' results for `target` differ. For example, if the agent `attic`
+    /// can't reach it, the text is `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
     pub(super) fn describe_partial_outage(&self, target: TargetNo) -> String {
         let failing = self.agreeing_rows(target, Condition::Down);
         if !failing.is_empty() {
@@ -91,9 +91,9 @@ impl Board {
         )
     }
 
-    /// Returns the agent-target pairs whose agent sees a different certificate for `target` than
-    /// the first agent does. Only agents that can connect to the target and have seen a certificate
-    /// are considered.
+    /// Compares the certificates that the agents see for `target`, and returns the agent-target
+    /// pairs whose certificate differs from the first agent's. Only agents that can connect to the
+    /// target and have seen a certificate are considered.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
@@ -102,8 +102,8 @@ impl Board {
     }
 }
 
-/// Returns whether a target may still be down for an agent that has no current result for it. `row`
-/// is the target's timeline as seen by that agent.
+/// Returns whether a target may still be down from the location of an agent that has no current
+/// result for it. `row` is that agent's timeline for the target.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
         // After a restart, some agents report later than others. Until this agent reports, assume
@@ -115,7 +115,7 @@ fn may_still_be_down(row: &Timeline) -> bool {
 }
 
 /// Returns the expiry time and issuer of the certificate that one agent sees. Certificates are
-/// compared by these fields, because older agents report no others that identify one.
+/// compared by these two fields, because older agents report no other identifying details.
 fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
     row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }

@@ -14,8 +14,7 @@ use crate::model::{self, Name, Wall};
 impl Board {
     /// Applies a new fleet configuration.
     ///
-    /// An agent's state is kept only if its name is unchanged, whereas a target's state survives a
-    /// rename.
+    /// A renamed target keeps its state, but a renamed agent does not.
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
         if self.started_at == Wall(0) {
             self.started_at = now;
@@ -90,8 +89,8 @@ impl Board {
     }
 
     /// Sorts and indexes the agent-target pairs, rebuilds the list of targets, and schedules a full
-    /// evaluation. `known` holds the state of the previous targets, which is carried over to those
-    /// that are still in the fleet.
+    /// evaluation. Targets that are still in the fleet keep their previous state, which is taken
+    /// from `known`.
     fn rebuild_targets(&mut self, fleet: &Fleet, mut known: HashMap<Name, AnnouncedTarget>) {
         self.rows.shrink_to_fit();
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));

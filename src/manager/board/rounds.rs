@@ -49,8 +49,8 @@ impl Rounds {
         observe: impl FnOnce(&BoardView<'_>) -> Option<Wall>,
     ) -> bool {
         let was_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
-        // Don't treat a long gap as host sleep when replaying past results, because a replay skips
-        // idle rounds.
+        // A long gap between evaluation rounds means that the host was asleep. Ignore such gaps
+        // when replaying past results, because a replay skips idle rounds.
         if was_paused && !board.is_rehearsal {
             board.wake(now);
         }

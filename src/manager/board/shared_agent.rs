@@ -19,7 +19,7 @@ pub enum VisibleTrouble {
     /// The receiver is subscribed to only some of the agent's targets. The string describes the
     /// problem without mentioning the other targets.
     Restricted(String),
-    /// The agent has no problem that affects the targets to which the alert receiver is subscribed.
+    /// None of the agent's problems affects the targets that the alert receiver subscribes to.
     Unaffected,
 }
 
@@ -51,17 +51,17 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent reports the number of targets whose host names can't be resolved (`unresolved`),
-    // but may list only some of them (`stale`). Assume that any selected target with a host name
-    // could be one of the unlisted ones.
+    // `link.unresolved` counts all targets whose host names can't be resolved, but `link.stale` may
+    // name only some of them. Assume that any selected target with a host name could be among the
+    // rest.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(named.count() as u64);
 
-    // `limitations` lists the targets that the agent can't check as configured. Discard the list if
-    // none of them is in `selected`. Otherwise keep the whole list, which is safe because the names
-    // of unselected targets are redacted later.
+    // Discard `limitations`, the list of targets that the agent can't check as configured, unless
+    // it includes a selected target. Keeping the whole list is safe, because the names of
+    // unselected targets are redacted later.
     restricted.limitations.take_if(|limitations| {
         selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
     });

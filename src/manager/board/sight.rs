@@ -34,12 +34,12 @@ pub struct BlindSpot<'a> {
     pub(crate) reason: &'a str,
     /// When the target's state became stale (no recent results) or unknown.
     pub(crate) since: Wall,
-    /// The earliest time at which the problem may be reported: when every agent that probes the
+    /// The earliest time at which the problem may be reported. By then, every agent that probes the
     /// target has used up its grace period for delivering a result.
     pub(crate) due: Wall,
-    /// The latest of three times: when the target was added, when it was last unmuted, and when it
-    /// last had a conclusive result. Any notification sent before this time was about an earlier
-    /// failure to check the target, not the current one.
+    /// When the target was added, last unmuted or last had a conclusive result, whichever is
+    /// latest. Any notification sent before this time was about an earlier failure to check the
+    /// target, not the current one.
     pub(crate) fine_at: Wall,
     /// Whether the target can't be checked because of a problem that is already reported for the
     /// agent itself, such as a disconnection or an uplink outage.
@@ -49,7 +49,7 @@ pub struct BlindSpot<'a> {
 /// Whether the manager can tell what state a target is in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Visibility {
-    /// The manager can tell the target's state, and has been able to since the given time.
+    /// The target's state has been known since the given time.
     Visible(Wall),
     /// The manager can't tell the target's state: it is stale or unknown, or no agent has confirmed
     /// it yet.
@@ -76,9 +76,9 @@ impl Board {
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
                 due = due.max(diagnosis.due);
-                // When replaying stored history, a gap in the results may only mean that the
-                // manager was not running. In that case, don't report that the target couldn't be
-                // checked.
+                // When replaying stored history, don't report the target as uncheckable if the
+                // evidence is inconclusive. A gap in its results may only mean that the manager was
+                // not running.
                 if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
@@ -95,12 +95,12 @@ impl Board {
         spots
     }
 
-    /// Returns whether a gap in a target's results may have a harmless explanation, for example
-    /// that the manager was not running. When stored history is replayed, such a gap does not
-    /// trigger an alert that the target can't be checked.
+    /// Returns whether a gap in a target's results may be harmless, for example because the manager
+    /// was not running. A replay of stored history raises no "target can't be checked" alert for
+    /// such a gap.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // A gap in the results may also be harmless if the agent was disconnected and has never
-        // reported on the target, because the target may not have been in the fleet yet.
+        // Also accept a gap if the agent was disconnected and has never reported on the target,
+        // because the target may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
@@ -178,8 +178,8 @@ impl Board {
         }
     }
 
-    /// Returns whether the manager currently knows the state of the named target, or whether the
-    /// target is muted or has been removed.
+    /// Returns the status of the target `name`: its state is known, its state is unknown, it is
+    /// muted, or it has been removed.
     pub(super) fn visibility(&self, name: &Name) -> Visibility {
         let Some(target) = self.plan.target_index(name) else {
             return self.unassigned_visibility(name);
@@ -250,13 +250,13 @@ impl Board {
         }
     }
 
-    /// Returns whether the manager is still waiting for results from an agent that has reconnected.
-    /// This is the case if the agent has delivered none since reconnecting, and the last result for
-    /// at least one of its targets is out of date.
+    /// Returns whether the manager is still waiting for results from a reconnected agent. This is
+    /// the case if the agent has delivered no results since reconnecting, and at least one of its
+    /// targets has an out-of-date result.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
-        // Don't wait for results from an agent that has rejected its configuration. The rejection
-        // explains why they are missing, so it is more useful to report that instead.
+        // Don't wait for results from an agent that has rejected its configuration. It is more
+        // useful to report the rejection, which explains why the results are missing.
         let is_ready =
             agent.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
         let is_back = agent.has_condition(Condition::Away) && is_ready;
@@ -267,8 +267,8 @@ impl Board {
         rows.any(|(owner, row)| *owner == index && row.stale_at() <= now)
     }
 
-    /// Returns the targets that the agent can't check and whose state is therefore stale or
-    /// unknown. Muted targets are omitted.
+    /// Returns the unmuted targets whose state is stale or unknown because `agent` can't check
+    /// them.
     pub(super) fn lost_targets_of(&self, agent: AgentNo) -> Vec<&str> {
         let name = &self.agents[agent].name;
         let spots = self.blind_spots().into_iter().filter(|spot| spot.agent == name);
@@ -321,8 +321,8 @@ impl LiveAgent {
         self.announced.is_some_and(|fact| fact.condition == condition)
     }
 
-    /// Returns whether the problem already announced for this agent, such as a disconnection,
-    /// explains why it can't check `target`.
+    /// Returns whether this agent's announced problem, such as a disconnection, already explains
+    /// why the agent can't check `target`.
     fn explains(&self, cause: Blindness, target: &Name) -> bool {
         let Some(announced) = self.announced else { return false };
         let Some(link) = &self.link else { return false };
@@ -332,15 +332,15 @@ impl LiveAgent {
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A storage problem doesn't explain why a target can't be checked. Don't consider the
-            // agent's other problems in this case: a notification names only the most severe
-            // problem, so the others were never announced.
+            // A storage problem doesn't explain why a target can't be checked. The agent's other
+            // problems might, but they were never announced, because a notification names only the
+            // most severe problem.
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
-            // An agent that is too old to probe a target doesn't get that target in its
-            // configuration. In that case, the agent's announced problem already explains the
-            // missing results.
+            // If the agent's version is too old to probe the target, the target is left out of its
+            // configuration. That problem has already been announced, and it explains the missing
+            // results.
             Condition::Trouble => {
                 cause == Blindness::NoResults && link.caveat_for(target).is_some()
             }

@@ -1,11 +1,13 @@
-//! Explains why an agent was disconnected or offline, based on the timeline of its site.
+//! Determines why an agent was disconnected or offline, from the recorded state of its host and
+//! network.
 //!
-//! The cause of a disconnection is in the records that the agent delivers when it reconnects, so
-//! the reconnection is announced only after that backlog has arrived, or after a short timeout.
+//! The cause of a disconnection is in the backlog of records that the agent delivers when it
+//! reconnects. The reconnection is therefore announced only after that backlog has arrived, or
+//! after a short timeout.
 //!
-//! If the records show no fault, there are two possibilities: the manager was unreachable, or the
-//! agent's internet connection failed and the agent had no way to detect that. This module tells
-//! them apart by checking what happened to the other agents during that time.
+//! If the records show no fault, either the manager was unreachable, or the agent's internet
+//! connection failed and the agent had no way to detect it. This module tells the two cases apart
+//! by checking what happened to the other agents at the time.
 
 use std::time::Duration;
 
@@ -22,11 +24,11 @@ use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::{Epoch, Name, PathEvidence, Wall};
 
-/// Maximum delay before a reconnection is announced, while waiting for the agent's backlog to
-/// reveal why it was disconnected.
+/// The longest time to delay announcing a reconnection. The delay gives the agent's backlog of
+/// records a chance to reveal why it was disconnected.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
-/// Maximum number of agent restarts, network faults and disconnections that are remembered per
-/// site. The limit applies to each list separately.
+/// Maximum length of each list in the recent history of an agent's location: restarts, network
+/// faults and disconnections.
 const RECENT_MAX: usize = 16;
 
 /// The recent history of one agent's site (its host and network): restarts, network faults and
@@ -40,14 +42,14 @@ pub(super) struct LiveSite {
     /// When the agent was last heard from before it disconnected. Set only while the cause of that
     /// disconnection has yet to be determined.
     pub lost_at: Option<Wall>,
-    /// The latest disconnection that was classified as a site outage with an unknown cause, if it
-    /// has yet to be saved in the agent's state file.
+    /// The latest disconnection that was classified as an unexplained outage at the agent's
+    /// location. It is kept here until it is saved in the agent's state file.
     unsaved: Option<Span>,
 }
 
 impl LiveSite {
-    /// Updates the site's state from one of its agent's records. `at` is the record's time on the
-    /// manager's clock.
+    /// Updates the state of the site (an agent's host and network) from one of the agent's records.
+    /// `at` is the record's time on the manager's clock.
     pub fn apply_record(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         self.records.apply(epoch, record, at);
         self.records.keep_latest(RECENT_MAX);
@@ -55,8 +57,8 @@ impl LiveSite {
 }
 
 impl LiveAgent {
-    /// Records the time of the last contact with the agent, if the agent was connected and `new`
-    /// shows that it has disconnected.
+    /// Records the time of the last contact with the agent, if `new` shows that the agent has just
+    /// disconnected.
     pub(super) fn track_absence(&mut self, new: &LinkState) {
         if self.connected_link().is_some() && !new.connected {
             self.site.lost_at.get_or_insert(new.last_contact());
@@ -73,8 +75,9 @@ impl LiveAgent {
         let Some((epoch, seq)) = link.backlog_end else { return true };
         match self.newest {
             Some((current, newest)) if current == epoch => newest >= seq,
-            // Sequence numbers from different epochs can't be compared, so fall back to a timeout.
-            // The epochs can differ after the agent's host is restored from a snapshot.
+            // The epoch (the ID of the agent's run) can differ after its host is restored from a
+            // snapshot. Sequence numbers from different epochs can't be compared, so fall back to a
+            // timeout.
             _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
         }
     }
@@ -95,14 +98,14 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Takes the period of the agent's latest disconnection, if that was classified as an outage of
-    /// the agent's site with an unknown cause. Each disconnection is returned only once.
+    /// Returns the period of the agent's latest disconnection, if it was classified as an
+    /// unexplained outage at the agent's location. Each disconnection is returned only once.
     pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
         self.agent_mut(agent)?.site.unsaved.take()
     }
 
-    /// Returns whether the announcement that an agent has reconnected should wait for the cause of
-    /// its disconnection. This is the case only if the cause is expected to be known shortly.
+    /// Returns whether to delay announcing an agent's reconnection until the cause of its
+    /// disconnection is known. The announcement is delayed only if the cause is expected shortly.
     pub(super) fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         let Some(link) = agent.connected_link() else { return false };
@@ -149,19 +152,19 @@ impl Board {
         }
     }
 
-    /// Returns whether an agent's disconnection during `span` suggests an outage at its location
-    /// that has not been recorded.
+    /// Returns whether an agent's disconnection during `span` suggests an unrecorded outage at its
+    /// location.
     ///
-    /// Returns `true` if the agent stopped probing during `span`. If it kept probing, an outage is
-    /// still assumed, unless there is evidence that the agent's internet connection worked or that
-    /// the manager itself was suspended or offline.
+    /// Unless an outage is already recorded for `span`, one is assumed if the agent stopped
+    /// probing. If the agent kept probing, an outage is assumed only if there is no evidence that
+    /// its internet connection worked, or that the manager itself was suspended or offline.
     fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         let timeline = self.site_timeline(index, now);
         if !timeline.outages_within(span).is_empty() {
             return false;
         }
-        // A gap in the results proves that probing paused only if no records were lost. If some
-        // were, the agent may have kept probing and later had to delete the results.
+        // Treat a gap in the results as a pause in probing only if no records were lost. Otherwise,
+        // the agent may have kept probing and later had to delete the results.
         let has_all_records = timeline.running.iter().any(|running| {
             running.from <= span.from && span.until <= running.until.after(SIGNIFICANT)
         });
@@ -195,9 +198,8 @@ impl Board {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // Assume that the connection worked if the agent would have detected a fault. It can detect
-        // one only if it communicates with a public address (a target or the manager) and has a
-        // router to ping.
+        // Assume that the internet connection worked if the agent was able to detect a failure. For
+        // that, it needs a router to ping, and a target or manager with a public address.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -255,9 +257,11 @@ impl Board {
         SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 
-    /// Explains the problem that `change` ends, which is either a disconnection of the agent or a
-    /// loss of its network. The explanation comes from the outages recorded at the agent's location
-    /// during the problem. Returns `None` if no cause is known.
+    /// Describes what caused an agent to disconnect or to lose its network, or returns `None` if no
+    /// cause is known.
+    ///
+    /// `change` is the agent's recovery. The cause is taken from the outages that were recorded at
+    /// the agent's location while the problem lasted.
     pub(super) fn describe_site_outage(
         &self,
         index: AgentNo,
@@ -267,8 +271,8 @@ impl Board {
         let span = Span { from: change.was.since, until: change.is.since };
         let mut outages = self.site_outages(index, span, now);
         if change.was.condition == Condition::UplinkDown {
-            // The message already says that the network was down. Name a cause only if the agent
-            // measured it, not if it was a guess.
+            // The message already says that the network was down, so add a cause only if the agent
+            // measured it rather than guessed it.
             outages
                 .retain(|outage| outage.evidence.is_some_and(|found| found != PathEvidence::Guess));
         }

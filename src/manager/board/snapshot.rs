@@ -31,7 +31,7 @@ pub struct RowStatus {
     pub address: TargetAddress,
     pub agent: Name,
     pub interval: Duration,
-    /// The maximum time that a new target should take to produce its first result.
+    /// The time within which a new target is expected to produce its first result.
     pub first_within: Duration,
     /// The target's state as this agent sees it. It is unknown while the agent's uplink is down.
     pub state: State,
@@ -64,16 +64,15 @@ pub struct OverallStatus {
     pub state: State,
     /// When the target entered its current state, if known.
     ///
-    /// For a state other than up, slow or down, each agent that reports the state has its own start
-    /// time, and the latest one is used. For the stale state, that start time is the time of the
-    /// agent's last result.
+    /// For a state other than up, slow or down, this is the latest time at which any of the agents
+    /// that report this state entered it. An agent is considered to enter the stale state at the
+    /// time of its last result.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
     /// Whether the target's certificate expires soon or is invalid.
     pub cert_due: bool,
-    /// Whether some agents see the target as down, although its overall state (combined across all
-    /// agents) is that it responds.
+    /// Whether the target is responding overall, but is down for some agents.
     pub is_partly_down: bool,
     /// The start of the partial outage, if one has been announced.
     pub partial_outage_since: Option<Wall>,
@@ -93,7 +92,7 @@ pub struct AgentStatus {
     /// Whether the agent counts as lost: either its uplink is down, or it has been disconnected for
     /// at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
-    /// The share of the agent's recent connections that needed a retransmission.
+    /// The fraction of the agent's recent connections that needed a retransmission.
     pub(crate) loss: Ratio,
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.
@@ -190,8 +189,8 @@ impl<'a> TargetStatus<'a> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
-        // Don't show an error if the target is up or slow overall. Even if the latest probe failed,
-        // that was an isolated failure.
+        // Don't show an error if the target's overall state is up or slow. In those states, a
+        // failure of the latest probe is an isolated one.
         let cause = if matches!(overall.state, State::Up | State::Slow) { None } else { last };
         Some(TargetStatus {
             name: target,
@@ -395,10 +394,11 @@ impl AgentStatus {
                 .is_some_and(|link| link.problems().count() > 0 || link.clock_skew_ms().is_some())
     }
 
-    /// Describes everything unusual about the agent, most severe first.
+    /// Describes everything unusual about the agent, most severe first. For example:
     ///
-    /// Examples: `away 3m: connect to 10.0.0.9:65432: refused`, `clock 5.0s behind`, `1,234 to
-    /// fetch`.
+    /// - `away 3m: connect to 10.0.0.9:65432: refused`
+    /// - `clock 5.0s behind`
+    /// - `1,234 to fetch`
     pub fn notes(&self, now: Wall) -> Vec<String> {
         let Some(link) = &self.link else {
             return vec!["not connected yet".to_string()];

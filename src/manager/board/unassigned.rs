@@ -63,8 +63,8 @@ impl Board {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns why a target that no agent probes has no current state: `Muted` if it is muted,
-    /// `Removed` if it is no longer in the fleet, and otherwise `Lost` (it can't be checked).
+    /// Returns the visibility of a target that no agent probes: `Muted` if it is muted, `Removed`
+    /// if it is no longer in the fleet, and otherwise `Lost`, which means that it can't be checked.
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,

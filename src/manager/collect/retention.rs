@@ -27,12 +27,12 @@ use crate::sys::journal::{InFlight, compact};
 use crate::sys::log;
 use crate::sys::threads::lock;
 
-/// The approximate number of segments into which each agent's share of the history size limit is
-/// divided. Only whole segments can be deleted, so each should be a small part of the share.
+/// Each agent gets a share of the history size limit, which is split into about this many segment
+/// files. Only whole segments can be deleted, so each should be a small part of the share.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Maximum number of isolated probe failures per target and half hour whose exact recovery time is
-/// preserved by compaction. Each such failure costs an extra entry in the summary record.
+/// Compaction preserves the exact recovery time of at most this many isolated probe failures per
+/// target and half hour. Each one costs an extra entry in the summary record.
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are deleted to make space for new ones. The
 /// agents can be expected to buffer their new records for this long.
@@ -71,8 +71,8 @@ impl Shared {
         (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
-    /// Saves the sequence number of the last stored record of each run of each agent. Saving is
-    /// slow, so this locks only one agent's history at a time.
+    /// Saves the last stored sequence number of every agent run. Saving is slow, so this locks only
+    /// one agent's history at a time.
     pub fn save_runs(&self) {
         if let Err(error) = self.each_history(History::save_runs) {
             self.report_failure(format!("history: {error}"));
@@ -107,8 +107,8 @@ impl Shared {
     pub fn handle_storage_error(&self, agent: &Name, error: &Error) {
         let is_disk_full = error.is_disk_full();
         self.report_failure(if is_disk_full {
-            // Omit the file and agent names from the message. Failures are deduplicated by their
-            // text, so this way a full disk is logged only once.
+            // Failures are deduplicated by their text, so omit the file and agent names in order to
+            // log a full disk only once.
             format!(
                 "no space left in {}: agents keep their records until space is freed",
                 self.data().display()
@@ -180,7 +180,7 @@ impl Shared {
             let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
             if sequence_range.contains(&cursor) {
                 // Add a boundary at the position where an export will resume reading, so that no
-                // summary combines records from both sides of it.
+                // summary mixes exported records with records that have yet to be exported.
                 boundaries.push(InFlight { acknowledged: cursor, sent: segment.last });
             }
         }

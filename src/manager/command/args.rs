@@ -83,8 +83,8 @@ pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit>
 ///
 /// # Errors
 ///
-/// Fails if the user has no data directory of their own and can't access that of the installed
-/// manager service. The error suggests using `sudo`.
+/// Fails if the user has no data directory of their own, and the manager is installed as a service
+/// whose data directory they can't access. The error suggests using `sudo`.
 pub fn data_dir(args: &Args) -> Result<PathBuf> {
     let data = files::data_dir("manager", args.get("--data"))?;
     let is_explicit = args.flag("--data") || matches!(args.program.command(), "" | "serve");
@@ -110,8 +110,8 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
     let file = fleet_file::last_path_file(&data);
-    // Reject anything but a regular file, because opening a named pipe would block. Skip this check
-    // if root is reading another user's directory, because `READ` below performs it in that case.
+    // Reject anything but a regular file, because opening a named pipe would block. If root is
+    // reading another user's directory, leave this check to `READ.run` below.
     if Owner::controlling(&data).is_none() && !file.is_file() {
         return None;
     }
@@ -123,8 +123,8 @@ fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     }
 }
 
-/// Returns whether it is safe for root to open `path`, which came from the user `supplier`. The
-/// file must either belong to that user, or belong to root and look like a fleet file.
+/// Returns whether it is safe for root to open a path that the user `supplier` provided. The file
+/// must either belong to that user, or belong to root and look like a fleet file.
 fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
     if let Some(owner) = Owner::controlling(path) {
         return owner.uid == supplier.uid;
@@ -185,8 +185,9 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         return Ok(path);
     }
 
-    // No fleet file was found. Call `data_dir` only for its error: if the user probably meant the
-    // installed service, it suggests `sudo`, which is more helpful than the error below.
+    // No fleet file was found. Call `data_dir` only to check for an error. If the user probably
+    // meant to use the installed service, that error suggests `sudo`, which is more helpful than
+    // the one below.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \

@@ -16,7 +16,7 @@ pub const FLEET_FILE: &str = "fleet.json";
 /// The fleet file of a manager that is installed as a service.
 pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
 
-/// Request to reload the fleet file immediately if it has changed.
+/// The request that makes the manager reload the fleet file immediately, if the file has changed.
 pub const LOAD: &str = "load";
 /// Request for one frame of the live view.
 pub const FRAME: &str = "frame";
@@ -26,8 +26,8 @@ pub const SUMMARY: &str = "summary";
 /// manager has assigned targets to it. The response is the menu command that adds the agent, or is
 /// empty if there is no such agent.
 pub const FREE_AGENT: &str = "free agent";
-/// Request to check which of the given patterns have recorded data. The response lists the patterns
-/// that match a removed target, or that match a group that has ever contained a target.
+/// Request to check which of the given patterns have recorded data. The response lists each pattern
+/// that matches either a removed target or a group that has ever contained a target.
 pub(crate) const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
 /// been removed from the fleet.

@@ -47,7 +47,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(String::new())
 }
 
-/// Writes the records that fall within `window` and belong to the selected targets (`selection`).
+/// Writes the records that fall within `window` and belong to the targets in `selection`.
 /// Unparsable records are skipped.
 fn write_records(
     data: &Path,

@@ -120,8 +120,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let path = fleet_path(args)?;
     let fleet = fleet_file::read(&path);
-    // The built-in agent has no key, so revoking it only removes it from the fleet. Try the removal
-    // on a copy of the fleet first, to fail before anything is changed.
+    // The built-in agent has no key, so revoking it just removes it from the fleet. Try that on a
+    // copy of the fleet first, so that any error is reported before anything has changed.
     if name.as_str() == BUILT_IN {
         if let Ok(fleet) = &fleet {
             fleet.clone().remove_agent(&name).map_err(Error::new)?;
@@ -159,8 +159,8 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
     if let Some(agent) = fleet.agents.iter_mut().find(|agent| agent.name == *name) {
         agent.use_join_key();
     }
-    // Keep only the reason from the error message. The advice after the colon doesn't apply to this
-    // command.
+    // Keep only the part of the error before the colon. The rest is advice that doesn't apply to
+    // this command.
     let reason = error.split(": ").next().unwrap_or_default();
     Ok(format!(
         "the key of {name} no longer works\n\
@@ -198,8 +198,9 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
     Ok(Invitation { manager, agent, key }.line())
 }
 
-/// Fails if a new agent's name isn't usable as the name of its key file, given that macOS and
-/// Windows ignore case in file names, and that Windows reserves device names.
+/// Fails if a new agent's name can't be used as the name of its key file. The check takes into
+/// account that macOS and Windows ignore case in file names, and that Windows reserves device
+/// names.
 fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
     let known = || fleet.agents.iter().chain(&fleet.invited).map(|agent| &agent.name);
     if known().any(|other| other == name) {

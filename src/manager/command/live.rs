@@ -57,7 +57,8 @@ fn draw_frames(
     // Honour the `NO_COLOR` convention (https://no-color.org).
     let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let colour = if no_colour { "" } else { "colour" };
-    // The page number may be negative or past the last page, because the manager wraps it around.
+    // The page number needs no bounds check, because the manager wraps it around if it is negative
+    // or past the last page.
     let mut page = 0i32;
     let mut last_frame = String::new();
     let mut unreachable_since = None;

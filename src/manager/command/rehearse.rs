@@ -53,8 +53,8 @@ const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 
 /// The parameters of a rehearsal, which replays past results against alert rules.
 ///
-/// Fleet files to compare with are passed as contents rather than paths, because the replay runs as
-/// the data directory's owner, who may not be able to read root's files.
+/// A fleet file that is used for comparison is passed as text rather than by path. The replay runs
+/// as the data directory's owner, who may not be able to read root's files.
 struct RehearsalRequest {
     since: Wall,
     until: Wall,
@@ -94,8 +94,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(request.execute_as_owner(&data_dir(args)?)?)
 }
 
-/// Shows which alerts would have been sent in the past week under the fleet file at `path`. If
-/// `before` is given, compares them with the alerts that would have been sent under that fleet.
+/// Describes the alerts that the fleet file at `path` would have triggered in the past week. If an
+/// earlier version of the fleet is given in `before`, compares the alerts of the two versions.
 pub fn rehearse_edits(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<String> {
     let until = clock::wall();
     let request = RehearsalRequest {

@@ -75,8 +75,8 @@ pub const SERVE: Program = Program {
     free_max: 0,
 };
 
-/// Runs the menu. It attaches to the manager that is using the data directory, or starts one in this
-/// process if there is none.
+/// Runs the interactive menu. Attaches to the manager that is using the data directory, or starts a
+/// manager in this process if none is running.
 pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
     let options = parse_options(args)?;

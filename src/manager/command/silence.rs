@@ -52,7 +52,7 @@ pub const UNSILENCE: Program = Program {
     free_max: PATTERNS_MAX,
 };
 
-/// Handles `silence` in the running manager.
+/// Runs the `silence` command inside the running manager.
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let zone = command_zone(args, &core.fleet())?;
     if args.positionals().is_empty() {

@@ -171,8 +171,8 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     Ok(out + &tables(&snapshot, &receivers, &exports, columns))
 }
 
-/// If the fleet has targets but all of its `agents` are disconnected, returns a hint on how to
-/// probe from this host instead.
+/// Returns a hint on how to probe from this host, if the fleet has targets but all of its `agents`
+/// are disconnected.
 pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<String> {
     let fleet = core.fleet();
     let is_gone = |agent: &AgentStatus| agent.is_lost && !agent.is_connected();

@@ -23,9 +23,9 @@ use super::health::State;
 use crate::base::keyword::words;
 use crate::model::Wall;
 
-/// How long a target must be stale or unknown before this is reported. The delay keeps a single
-/// failed probe from raising an alert. It also lets targets that are affected by the same problem
-/// share one message, even if `group_wait` is zero.
+/// How long a target's state must be stale or unknown before an alert is raised. The delay keeps a
+/// single failed probe from raising one. It also lets targets with the same problem share one
+/// message, even if `group_wait` is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// How long to wait before reporting that results are missing. This is longer than it takes to
 /// detect a dead connection or an unresponsive name server, so those failures are reported only
@@ -100,8 +100,8 @@ pub(crate) struct Evidence {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
-    /// If the agent is delivering a backlog of records, when its latest result (for any target)
-    /// arrived. Otherwise `None`.
+    /// When the agent's latest result for any target arrived. This is `Some` only while the agent
+    /// is delivering a backlog of records.
     pub backlog_at: Option<Wall>,
     pub interval: Duration,
     pub timeout: Duration,
@@ -144,8 +144,7 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 
 fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // The time by which a new target's first result is due, even if many targets were added at
-    // once.
+    // The deadline for a new target's first result. It allows for many targets being added at once.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

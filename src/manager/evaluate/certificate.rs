@@ -9,8 +9,7 @@ use crate::base::units::pluralize;
 use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// When to send the reminders that follow the first warning, in days before the certificate
-/// expires.
+/// How many days before a certificate expires to send each reminder after the first warning.
 const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
 /// Returns the certificate that most urgently needs attention. Invalid certificates come first,

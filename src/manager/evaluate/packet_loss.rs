@@ -56,8 +56,8 @@ pub struct Loss {
     /// The number of unanswered attempts since the last reply. They are not counted as packet loss
     /// yet, because they may turn out to be part of an outage.
     unanswered: u32,
-    /// The number of connections or requests that the latest probe added to the sliding window from
-    /// which packet loss is estimated.
+    /// The number of connections or requests that the latest probe added to the sliding window in
+    /// `retransmitted`.
     last_count: u32,
 }
 
@@ -96,17 +96,17 @@ impl Loss {
     /// Records a connection that took `us` microseconds to establish.
     pub fn record_connect(&mut self, us: u64) {
         let baseline_us = if self.count == 0 { us } else { self.baseline_us };
-        // Require only 80% of the retransmission timeout on top of the normal connect time, because
-        // the retransmitted handshake may be faster than normal.
+        // A lost packet delays a connection by one retransmission timeout. Set the threshold at
+        // only 80% of that delay, because the retransmitted handshake may be faster than normal.
         let threshold_us = baseline_us + INITIAL_RTO_US * 4 / 5;
         let is_retransmitted = us >= threshold_us.max(INITIAL_RTO_US);
         self.push(is_retransmitted);
-        // Let the estimate of the normal connect time rise slowly, so that it adapts if the route
-        // gets longer.
+        // Let the baseline connect time fall immediately but rise only slowly. It must be able to
+        // rise, because the route may get longer.
         self.baseline_us = us.min(baseline_us + INITIAL_RTO_US / 64);
     }
 
-    /// Returns the numbers of lost and total packets in the latest probe.
+    /// Returns the latest probe's packet loss, as the ratio of lost to total packets.
     pub(crate) fn last_share(&self) -> Ratio {
         // Fast path: most probes send a single packet, so read its bit directly instead of counting
         // the set bits of a `u128`.

@@ -42,8 +42,9 @@ pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
 /// Routes one agent's records to the timelines of its targets, buffering them where necessary.
 #[derive(Debug, Default)]
 pub struct RecordRouter {
-    /// The periods in which the agent had targets that test its uplink. During these periods, the
-    /// uplink's state is derived from those targets, and the agent's own diagnosis is ignored.
+    /// The periods in which targets were configured to test the agent's uplink. During these
+    /// periods, their results determine the uplink's state, and the agent's own diagnosis is
+    /// ignored.
     anchored: Spans,
     /// For each target, the results that were expanded from summary records and have not been
     /// emitted yet.
@@ -79,7 +80,7 @@ impl RecordRouter {
         let at = manager_time(record.at);
         if let Body::Result(sample) = &record.body {
             // Fast path for probe results, which make up most records. Look up the agent-target
-            // pair only once, instead of looking it up by name again when emitting the result.
+            // pair here and reuse it when emitting the result, to avoid a second lookup by name.
             let Some(row) = find(&sample.target, at) else { return false };
             self.catch_up(&sample.target, at, &mut by_name(&find, emit));
             let row_record = self.row_record(sample, at);
@@ -97,9 +98,9 @@ impl RecordRouter {
                     if ends.into_iter().all(|at| find(&sums.target, at).is_none()) {
                         continue;
                     }
-                    // Compute the summary's start by subtracting its duration from its converted
-                    // end. `manager_time` may clamp the end to the present, and the start must then
-                    // move back too, so that no result is dated in the future.
+                    // Derive the summary's start from its end and duration instead of converting it
+                    // directly. If `manager_time` clamps the end to the present, the start then
+                    // moves back too, so that no result is dated in the future.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));
                     self.buffer_summary(
                         &sums.target,
@@ -117,8 +118,8 @@ impl RecordRouter {
                 self.catch_up(target, at, emit_by_name);
                 emit_by_name(target, at, RowRecord::Ended, None);
             }
-            // Flush all buffered results, whatever their timestamps, because those timestamps
-            // predate this change of the agent's clock.
+            // The agent's clock has changed, so flush all buffered results, whatever their
+            // timestamps. Those timestamps were taken before the change.
             Body::Clock { .. } => self.catch_up_all(Wall(u64::MAX), emit_by_name),
             Body::Start { .. } => {
                 self.catch_up_all(at, emit_by_name);
@@ -234,10 +235,11 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// Emits two kinds of buffered results for all targets:
+    /// Emits the following buffered results, for all targets:
     ///
     /// - Results before `end` that were reconstructed from summary records.
-    /// - All unanswered probes whose cause is still unknown, because no more evidence will arrive.
+    /// - Unanswered probes whose cause is still unknown. No more evidence will arrive, so there is
+    ///   no point in holding them back.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
         let targets: Vec<Name> = self.summaries.keys().cloned().collect();

@@ -17,8 +17,8 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// Limits the number of outage causes that are kept for each agent-target pair. The limit is the
-/// maximum number of state changes divided by this value.
+/// For each agent-target pair, the maximum number of outage causes kept is the maximum number of
+/// state changes divided by this value.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// One agent's view of one target, accumulated from the agent's history. `C` collects the probe
@@ -28,10 +28,10 @@ pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The periods in which the agent has results for the target, although the catalogue (the log
-    /// of fleet changes) shows no such assignment. This happens if the results are older than the
-    /// catalogue. It also happens on a standby manager or after a restore, where the assignment may
-    /// be recorded after probing began.
+    /// The periods in which the agent reported results for the target, although the fleet's
+    /// configuration history doesn't show the target as assigned to it. This happens if the results
+    /// predate that history. It also happens on a standby manager or after a restore, where the
+    /// assignment may be recorded after probing began.
     claimed: Vec<Span>,
     /// Whether the last period in `claimed` is still open, meaning that the agent is still probing
     /// the target without being assigned to it. Later results extend an open period.
@@ -67,10 +67,9 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         AgentReplay { matcher, records, rows: ByName::default(), site: SiteRecords::default() }
     }
 
-    /// Applies the next record of the history.
+    /// Processes the agent's next stored record.
     ///
-    /// A result that is dated after `now` because of clock skew is counted at `now` in the
-    /// statistics.
+    /// If clock skew gives a result a timestamp after `now`, the statistics use `now` instead.
     pub fn apply(
         &mut self,
         scope: &Scope,
@@ -79,8 +78,8 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         record: &Record,
         now: Wall,
     ) {
-        // Convert the record's timestamp to the manager's time once, and reuse the result, because
-        // most records contain no other timestamp.
+        // Convert the record's own timestamp to the manager's clock up front and reuse the result.
+        // Most records need no other conversion.
         let recorded_at = clocks.manager_time(epoch, record.seq, record.at);
         let manager_time = |at| {
             if at == record.at { recorded_at } else { clocks.manager_time(epoch, record.seq, at) }
@@ -183,8 +182,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 }
 
 impl<C: ResultAccumulator> HistoricalRow<C> {
-    /// Creates the history of an agent-target pair that has no results yet. From time `from` on,
-    /// the agent is expected to probe the target during the `assigned` periods.
+    /// Creates an empty history for an agent-target pair. The agent is expected to probe the target
+    /// during the `assigned` periods, starting at `from`.
     pub(super) fn new(
         scope: &Scope,
         target: &CatalogueTarget,
@@ -236,9 +235,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
 
         self.is_claiming = record != RowRecord::Ended;
         // Older releases didn't store which agents probe each target. For a record from such a
-        // release, assume that the target had always been assigned to this agent, so start the
-        // period at time zero. The records themselves still show when the agent was actually
-        // probing.
+        // release, start the period at time zero, as if the target had always been assigned to this
+        // agent. The records still show when the agent was actually probing.
         let from = if is_migrated { Wall(0) } else { at };
         let until = if self.is_claiming { self.timeline.valid_until() } else { at };
         match open {
@@ -249,15 +247,15 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     }
 
     /// Records `failure` as a cause of the current outage, unless the outage already has a cause of
-    /// that kind. Does nothing unless the target is down according to this agent. Only the newest
+    /// that kind. Does nothing if this agent doesn't see the target as down. Only the newest
     /// `max_causes` entries are kept.
     fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
         let Some((State::Down, since)) = self.timeline.decided() else { return };
         let mut current = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
 
-        // Record an outage's first cause at the outage's start time, and any further cause at the
-        // time of the latest probe. The cause can change if, for example, the agent's network
-        // recovers while the target keeps failing.
+        // Date an outage's first cause at the start of the outage, and any further cause at the
+        // latest probe. The cause can change if, for example, the agent's network recovers while
+        // the target keeps failing.
         let at = if current.peek().is_some() { self.timeline.last } else { Some(since) };
         if let Some(at) = at {
             if current.all(|(_, known)| known.why != failure.why) {
@@ -267,8 +265,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         keep_latest(&mut self.causes, max_causes);
     }
 
-    /// Returns whether the timeline has changed since the last call, which includes its latest
-    /// result becoming or ceasing to be stale. Clears the dirty flag.
+    /// Returns whether the timeline has changed since the last call, and clears the dirty flag. It
+    /// also counts as a change if the latest result has become stale or is no longer stale.
     pub fn take_changed(&mut self, now: Wall) -> bool {
         let age = self.timeline.last.map(|last| now.since(last));
         let is_stale = age.is_none_or(|age| age > stale_after(self.timeline.interval));
@@ -282,8 +280,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-    /// Returns when the target was unassigned from the agent. Returns `None` unless this happened
-    /// shortly after the agent's last probe, before that probe's result became stale.
+    /// Returns when the target was unassigned from the agent, provided that the result of the
+    /// agent's last probe was not yet stale at that time. Returns `None` otherwise.
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
@@ -295,9 +293,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let mut timeline = self.timeline.clone();
         timeline.mark_stale_if_overdue(now);
         if let Some(withdrawn_at) = self.withdrawn_after_last_probe() {
-            // An agent that is not running when a target is unassigned never records that it
-            // stopped probing the target. Mark the last result as stale from that time, so that the
-            // timeline doesn't change retroactively if the target is assigned again.
+            // If the agent was not running when the target was unassigned, it never recorded that
+            // it stopped probing. Mark the last result as stale from the time of the unassignment,
+            // so that assigning the target again doesn't change the timeline retroactively.
             timeline.mark_stale(withdrawn_at);
         }
         let counted =

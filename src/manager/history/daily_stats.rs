@@ -36,7 +36,7 @@ pub type Days = BTreeMap<u64, Probes>;
 pub struct DailyStats {
     /// The saved targets, sorted by name after loading to allow binary search.
     targets: Vec<SavedTarget>,
-    /// The saved state changes include every change up to this time.
+    /// The time up to which all state changes have been saved.
     until: Option<Wall>,
 }
 
@@ -72,8 +72,8 @@ impl DailyStats {
         self.targets.retain_mut(|saved| {
             let by_id = saved.id.and_then(|id| catalogue.by_id(id));
             let Some(target) = by_id.or_else(|| catalogue.holder(&saved.name, until)) else {
-                // The catalogue doesn't know this entry's target. Drop the entry if another target
-                // now has the same name, so that the new target doesn't inherit the statistics.
+                // This entry's target is not in the catalogue. Drop the entry if another target now
+                // has the same name, so that the other target doesn't inherit its statistics.
                 return catalogue.get(&saved.name).is_none();
             };
             saved.name = target.label.clone();
@@ -112,8 +112,8 @@ impl DailyStats {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Returns the daily statistics to save, built from `targets`, whose data is complete up to
-    /// `until`.
+    /// Builds the daily statistics to save. `targets` provides the current data, which is complete
+    /// up to `until`.
     ///
     /// The statistics of targets that have left the fleet are kept for a year, in case those
     /// targets are added again.
@@ -153,9 +153,9 @@ impl DailyStats {
         Some(&self.targets[index])
     }
 
-    /// Returns a target's state changes by combining two sources: the saved statistics for the time
-    /// before `from`, and `known` for the rest. `known` holds the changes computed from the stored
-    /// records, which may be incomplete before `from`.
+    /// Returns a target's state changes, taken from the saved statistics before `from` and from
+    /// `known` afterwards. `known` is computed from the stored records, which may be incomplete
+    /// before `from`.
     pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
@@ -229,8 +229,8 @@ pub(super) fn day_span(day: u64) -> Span {
     Span { from: Wall(day * day_ms), until: Wall((day + 1) * day_ms) }
 }
 
-/// Encodes each change as a word: the state's letter, then the milliseconds since the previous
-/// change in hexadecimal.
+/// Encodes `changes` as space-separated tokens. Each token is a letter for the state, followed by
+/// the number of milliseconds since the previous change, in hexadecimal.
 fn encode_changes(changes: &[StateChange]) -> String {
     let mut words = Vec::new();
     let mut previous_ms = 0;
@@ -243,7 +243,7 @@ fn encode_changes(changes: &[StateChange]) -> String {
     words.join(" ")
 }
 
-/// Decodes the output of [`encode_changes`], skipping malformed words.
+/// Decodes the output of [`encode_changes`], skipping malformed entries.
 fn decode_changes(text: &str) -> Vec<StateChange> {
     let mut changes = Vec::new();
     let mut at_ms = 0u64;

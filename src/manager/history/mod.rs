@@ -1,7 +1,7 @@
 //! Queries over stored records, for reports, the status page, badges and metrics.
 //!
 //! ```text
-//! histories ─► per-agent rows (agent_rows) ─► all targets (window) ─► uptime, outages, trends
+//! histories ─► per-agent results (agent_rows) ─► all targets (window) ─► uptime, outages, trends
 //! ```
 
 mod agent_rows;

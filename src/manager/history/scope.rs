@@ -22,9 +22,8 @@ pub struct Scope {
     pub changes_max: usize,
     /// Whether to skip the history files that begin after the end of `self.read`.
     pub(crate) skips_later_records: bool,
-    /// The targets, keyed by a name that is unique among current and former targets. A former
-    /// target is included only if it was still in the fleet at the start of the period `self.read`,
-    /// or later.
+    /// The targets, keyed by a name that is unique among current and former targets. Targets that
+    /// were removed before the `read` period began are omitted.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
 }
@@ -68,9 +67,9 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Skip the records after the window only if the catalogue (the history of the fleet's
-        // configuration) covers the whole window. Otherwise it may not say when a target was added,
-        // and only those records can show that the target was added after the window.
+        // Records after the window can be skipped only if the fleet's configuration history covers
+        // the whole window. Otherwise, those records may be the only evidence that a target was
+        // added after the window ended.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

@@ -1,9 +1,9 @@
 //! Saves the outage timeline of each site (an agent's host and network) before the underlying
 //! records are deleted. This is only needed if the manager runs without `--http`.
 //!
-//! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Without it,
+//! With `--http`, [`super::trends`] keeps the timelines in memory and saves them. Otherwise,
 //! computing the timelines requires an expensive replay of all records. This module therefore saves
-//! them rarely, and only once the histories have reached half of their size limit.
+//! the timelines rarely, and only once the stored records have reached half of their size limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,9 +55,8 @@ fn run(core: &Core) {
     }
 }
 
-/// Saves the outage history of each site (an agent's location), so that it survives the deletion of
-/// the records that it is computed from. Does nothing until the stored records take up half of
-/// their size limit.
+/// Saves the outage history of each agent's site, so that it outlives the records from which it is
+/// computed. Does nothing until the stored records reach half of their size limit.
 pub(super) fn save_if_needed(core: &Core) -> Result<()> {
     if core.fleet_path().is_none() || !core.is_history_half_full()? {
         return Ok(());

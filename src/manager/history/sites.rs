@@ -1,7 +1,7 @@
-//! The availability of sites over a period, and their saved timelines in `sites.json`.
+//! The availability of sites (agent locations) over a period.
 //!
-//! The saved timelines outlive the records. Like the saved timelines of targets, they are used for
-//! periods whose records were deleted.
+//! Each site's timeline is saved in `sites.json`, so that it outlives the records it was built
+//! from. As with targets, the saved timeline is used for periods whose records have been deleted.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -22,8 +22,7 @@ const FILE: &str = "sites.json";
 /// The maximum number of outages that are saved for each site (an agent's location). The same limit
 /// applies to the number of saved periods in which the agent was running.
 const SAVED_MAX: usize = 1_000;
-/// How far back the saved availability history of each agent's site goes. Anything older is
-/// dropped.
+/// How long the availability history of each agent's location is kept.
 const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 
 /// The availability of one site (an agent's location) within a period.
@@ -79,7 +78,8 @@ pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOut
     all
 }
 
-/// Converts a site's timeline to a list of state changes, in the same form as a target's timeline.
+/// Converts the availability timeline of an agent's location to a list of up, down and unknown
+/// state changes, the form that target timelines use.
 fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     let down: Vec<Span> = timeline.outages.iter().map(SiteOutage::span).collect();
     let edges = down.iter().chain(&timeline.running).flat_map(|span| [span.from, span.until]);
@@ -107,14 +107,14 @@ fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
 #[derive(Debug, Default)]
 pub(crate) struct SavedSites {
     sites: Vec<SavedSite>,
-    /// The time up to which the timelines are complete.
+    /// The time up to which the outage timelines in `sites` are complete.
     until: Wall,
 }
 
 #[derive(Debug)]
 struct SavedSite {
-    /// The ID of one of the agent's histories. Unlike the agent's name, the ID survives a rename.
-    /// It no longer matches any history once the agent has been removed along with its data.
+    /// Identifies the agent by the ID of one of its histories, because the ID survives a rename. If
+    /// the agent is removed along with its data, this ID no longer matches any history.
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
@@ -124,9 +124,9 @@ object_fields!(SavedSites: sites, until);
 object_fields!(SavedSite: id, running, outages);
 
 impl SavedSites {
-    /// Collects the last year of the outage timeline of each site (an agent's host and network).
-    /// Sites are keyed by the ID of one of the agent's histories rather than by name, so that they
-    /// survive a rename of the agent.
+    /// Collects the last year of outages for each site (an agent's host and network). Each site is
+    /// keyed by one of the IDs that its agent has used rather than by name, so that renaming an
+    /// agent doesn't lose its outages.
     pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
@@ -150,11 +150,11 @@ impl SavedSites {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Replaces the part of `known` before `from` with the site's saved timeline. `known` is the
-    /// timeline built from records, which may be missing before `from`.
+    /// Replaces the part of `known` before `from` with the site's saved timeline. `known` was built
+    /// from records, so it may be incomplete before `from`.
     ///
-    /// The saved timeline is looked up by `ids`, the history IDs of the site's agent. If there is
-    /// none, `known` is returned unchanged.
+    /// The saved timeline is looked up by `ids`, the IDs under which the site's agent has stored
+    /// history. If no timeline was saved, `known` is returned unchanged.
     pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;

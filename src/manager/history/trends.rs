@@ -118,8 +118,8 @@ impl<T> Cached<T> {
     }
 }
 
-/// The recent statistics of each target, shared between threads, and the history reader that keeps
-/// them up to date.
+/// A thread-safe store of each target's recent statistics, with the reader that updates them from
+/// the stored records.
 #[derive(Default)]
 pub struct Trends {
     sums: Mutex<TrendData>,
@@ -236,21 +236,21 @@ impl HistoryReader {
         Ok(true)
     }
 
-    /// Rebuilds the statistics by replaying the last 90 days of records. New records are then read
-    /// from where the replay ended. Records that the metric counters already include are not
-    /// counted again.
+    /// Rebuilds the statistics by replaying the last 90 days of records. Later reads continue from
+    /// where the replay ended. Records that are already included in the exported metric counters
+    /// are not counted again.
     fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
-        // Save the current statistics first, because some of the records that they were computed
-        // from may have been deleted since the last replay. `HistoryWindow::read` uses the saved
-        // statistics in place of those records.
+        // Save the statistics before rebuilding them, because some of the underlying records may
+        // have been deleted since the last replay. `HistoryWindow::read` falls back to the saved
+        // statistics for those records.
         trends.save(core);
         if self.tail.is_none() {
             trends.lock_data().counters = Counters::load(core.data())?;
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // The replay skips all records from before `scope.read.from`. Start the read positions
-        // there, so that the skipped records are treated as already read.
+        // The replay skips all records before `scope.read.from`. Initialize the read positions to
+        // that time, so that the skipped records count as already read.
         let mut progress = ReplayProgress {
             last: positions(core.data(), scope.read.from)?,
             ..ReplayProgress::default()
@@ -310,9 +310,8 @@ struct ReplayProgress {
 impl ReplayProgress {
     fn advance(&mut self, run: RunId, span: SeqSpan) {
         let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // Count a gap in the sequence numbers as missing records only if the previous record is
-        // from the same agent run. Anything before a run's first stored record was deleted on
-        // purpose.
+        // Count skipped sequence numbers as missing records, but only within one agent run. Any
+        // records before a run's first stored record were deleted on purpose.
         if self.run.replace(run) == Some(run) {
             self.missing += span.first.saturating_sub(last + 1);
         }
@@ -320,8 +319,8 @@ impl ReplayProgress {
 }
 
 impl HistoryWindow<Charts> {
-    /// Returns whether this data was built for `fleet` and `now` is before the end of the period
-    /// that it covers.
+    /// Returns whether this data is still usable: it was built for `fleet`, and the period that it
+    /// covers has not ended at `now`.
     fn is_current(&self, fleet: &Arc<Fleet>, now: Wall) -> bool {
         Arc::ptr_eq(&self.fleet, fleet) && now < self.scope.window.until
     }
@@ -421,7 +420,7 @@ impl HistoryWindow<Charts> {
         days
     }
 
-    /// Builds the long-term statistics that remain after records are deleted.
+    /// Builds the daily statistics, which are kept even after the underlying records are deleted.
     fn long_term_stats(&mut self, now: Wall) -> DailyStats {
         self.update_timelines(now);
         let all = Selection::default();
@@ -444,8 +443,7 @@ impl Counters {
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
 
-    /// Adds a record to the metric counters, and remembers its sequence number as the last one
-    /// counted for this run of the agent.
+    /// Adds a record to the metric counters, and marks it as the last record counted for `run`.
     fn take(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
         match &record.body {

@@ -15,8 +15,8 @@ use crate::model::stats::{Ratio, Spans};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DownSpan {
     pub from: Wall,
-    /// When the first successful probe ended the outage, or `None` if the outage did not end within
-    /// the window.
+    /// The time of the successful probe that ended the outage, or `None` if the outage did not end
+    /// within the window.
     pub until: Option<Wall>,
     /// The outage's duration in milliseconds, not counting unobserved periods or excluded
     /// maintenance.
@@ -168,8 +168,8 @@ pub mod tests {
             ("", (0, 0, 0, 0)),
             ("uuuuuuuuuuuu", (0, 0, 0, 0)),
             ("uuuddduuuddu", (2, 3, 2, 5)),
-            // An outage that began before the window is counted from the start of the window, or
-            // not at all if it had already ended.
+            // An outage that began before the window is counted from the start of the window. One
+            // that also ended before the window is not counted.
             ("dddduuuuuuuu", (1, 2, 1, 2)),
             ("dduuuuuuuuuu", (0, 0, 0, 0)),
             // An outage that is in progress at the end of the window counts as ongoing, whatever
@@ -177,8 +177,7 @@ pub mod tests {
             ("uuuddduuuudd", (2, 3, 1, 3)),
             ("uuuuuuuuuudduuu", (1, 2, 0, 0)),
             ("dddddddddddddd", (1, 10, 0, 0)),
-            // An outage continues across a period without results, but that period doesn't add to
-            // its duration.
+            // A period without results neither ends an outage nor adds to its duration.
             ("uuudd...dduu", (1, 4, 1, 4)),
             ("uuudd??ddduu", (1, 5, 1, 5)),
             ("uuudd...uuuu", (1, 2, 1, 2)),

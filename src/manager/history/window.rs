@@ -41,10 +41,10 @@ pub const OUTAGES_MAX: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outage {
     pub target: Name,
-    /// The start of the outage, or of the window if the outage began earlier.
+    /// The start of the outage, clamped to the start of the window.
     pub from: Wall,
-    /// The time of the first successful probe or of the target's removal, or `None` if the outage is
-    /// ongoing.
+    /// When the outage ended, either with a successful probe or with the target's removal. `None`
+    /// if the outage is ongoing.
     pub until: Option<Wall>,
     /// The observed downtime in milliseconds.
     pub ms: u64,
@@ -86,7 +86,8 @@ pub struct HistoryWindow<C> {
     pub fleet: Arc<Fleet>,
     data: PathBuf,
 
-    /// The replay state by agent name and ID. Several machines may have used the same name.
+    /// The replay state, keyed by agent name and then by agent ID, because several machines may
+    /// have used the same name.
     replays: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
     /// For each agent with deleted records, the time of its oldest remaining record. The agent's
     /// history is only known to be complete from that time on.
@@ -147,9 +148,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             })?;
             agent_replay.flush(&past.scope, now);
 
-            // Determine the oldest retained record only after the replay, because the manager may
-            // delete old records at any time. A record that still exists now can't have been missed
-            // by the replay.
+            // Look up the oldest retained record only after the replay, because the manager may
+            // delete old records at any time. Any record that still exists now is certain to have
+            // been replayed.
             if let Some(from) = retained_since(data, id, &dir, &clocks)? {
                 past.certain_from.insert(agent.clone(), from);
             }
@@ -229,9 +230,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         changed
     }
 
-    /// Rebuilds the list of agent-target pairs, and resets the timelines that were computed for
-    /// them. A pair is listed if it has records, or if the agent was assigned to the target during
-    /// the time window.
+    /// Rebuilds the list of agent-target pairs, and resets their computed timelines. A pair is
+    /// listed if it has records, or if the agent was assigned to the target during the time window.
     fn rebuild_rows(&mut self) {
         let recorded = self.replays.iter().flat_map(|(agent, replays)| {
             let targets = replays.values().flat_map(|agent_replay| agent_replay.rows.keys());
@@ -262,8 +262,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the periods in which `target` was assigned to `agent`.
     ///
-    /// If an agent that has since been renamed once had the name `agent`, its periods are omitted,
-    /// because they are listed under its new name.
+    /// This omits periods in which the name `agent` belonged to an agent that has since been
+    /// renamed. Those periods are listed under that agent's new name.
     fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
         let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
         let names = AgentNames::only(agent);
@@ -291,8 +291,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods)
     }
 
-    /// Returns the timeline that `agent` measured for `target`, merged from all machines that have
-    /// used the agent's name.
+    /// Returns the timeline that `agent` measured for `target`. If several machines have run under
+    /// this agent name, their timelines are merged.
     fn measured(&self, target: &Name, agent: &Name, now: Wall) -> Timeline {
         let timelines = self.rows_of(target, agent).map(|row| row.timeline(now));
         if let Some(timeline) = timelines.reduce(merge_timelines) {
@@ -305,9 +305,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         HistoricalRow::<C>::new(&self.scope, target, assigned, self.scope.read.from).timeline(now)
     }
 
-    /// Iterates over one agent's probe statistics for a target. Statistics are kept separately for
-    /// each machine that has used the agent's name, and for each group that the target has belonged
-    /// to. Groups that are not in `selection` are skipped.
+    /// Iterates over one agent's probe statistics for a target. There is a separate item for each
+    /// machine that has run as this agent, and for each group that the target has belonged to.
+    /// Groups that are not in `selection` are skipped.
     pub(crate) fn counts<'w>(
         &'w self,
         target: &'w Name,
@@ -347,9 +347,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns a target's state changes, either overall or as seen by `agent`. The result is only
     /// accurate from `since` onwards.
     ///
-    /// For a period in which some agent's records have been deleted, the overall state comes from
-    /// the target's saved timeline. Recomputing it from the remaining agents could produce
-    /// different outages.
+    /// If an agent's records for a period have been deleted, the overall state for that period
+    /// comes from the target's saved timeline. Recomputing it from the other agents' records could
+    /// produce different outages.
     pub fn changes(
         &self,
         target: &Name,
@@ -369,8 +369,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if agent.is_some() || since >= complete_from {
             return restrict(Cow::Borrowed(changes), &selected);
         }
-        // Cut the timeline off at the target's removal. The saved timeline may have been written
-        // before the removal, and so may not include it.
+        // End the timeline when the target was removed. The saved timeline may predate the removal,
+        // in which case it doesn't end there by itself.
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
         let lifetime = Span { from: Wall(0), until: removed.unwrap_or(Span::ALL.until) };
         let spliced = self.saved.timeline(target, changes, complete_from);
@@ -392,9 +392,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
     }
 
-    /// Returns all of a target's outages as measured by `agent`. This includes outages that were
-    /// caused by a failure of the agent's internet connection or of a target that this one depends
-    /// on.
+    /// Returns all of a target's outages as measured by `agent`. This includes outages caused by a
+    /// failure of the agent's internet connection or of one of the target's dependencies.
     pub fn measured_outages(
         &self,
         target: &Name,
@@ -412,8 +411,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         .outages
     }
 
-    /// Returns the fleet's agents for which the records from part of this time window have been
-    /// deleted. Each agent is paired with the time of its oldest remaining record.
+    /// Returns the current agents whose records have been deleted for part of this time window,
+    /// each with the time of its oldest remaining record.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
         let mut deleted = Vec::new();
         for (agent, &from) in &self.certain_from {
@@ -511,8 +510,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .collect()
     }
 
-    /// Builds an `Outage` from a period of downtime, by adding the agents that observed it and the
-    /// failure that was recorded closest to its start.
+    /// Builds an `Outage` from a period of downtime. The result includes the agents that observed
+    /// the downtime, and the failure that was recorded closest to its start.
     fn describe_outage(
         &self,
         outage: DownSpan,
@@ -551,11 +550,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Returns the availability of each site (an agent's location) within `window`.
+    /// Returns the availability of each agent's site within `window`.
     ///
     /// Current sites come first, in the order of the fleet file, followed by former sites that were
-    /// monitored during `window`. Each report covers only the time during which the site was in the
-    /// part of the fleet that `selection` describes.
+    /// monitored during `window`. Each report covers only the time during which the site belonged
+    /// to `selection`.
     pub(crate) fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
@@ -580,12 +579,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
     }
 
-    /// Returns the periods in which an agent's site (its location) belonged to `selection`.
+    /// Returns the periods in which an agent's site belonged to `selection`.
     ///
     /// If the selection consists only of groups, these are the periods in which the agent was a
-    /// member of a selected group or probed one of its targets. At other times, the same agent name
-    /// may have referred to another customer's site. Any other selection includes the site at all
-    /// times.
+    /// member of a selected group or probed one of that group's targets. At other times, the same
+    /// agent name may have referred to another customer's site. Any other selection includes the
+    /// site at all times.
     fn site_periods(&self, agent: &Name, selection: &Selection) -> Spans {
         if !selection.has_only_groups() {
             return Spans::new(vec![Span::ALL]);
@@ -663,7 +662,7 @@ fn retained_since(data: &Path, id: Id, dir: &Path, clocks: &Clocks) -> Result<Op
 
 /// Merges the timelines of two machines that have used the same agent name.
 fn merge_timelines(a: Timeline, b: Timeline) -> Timeline {
-    // Where one timeline has no results, use the state from the other.
+    // Merge the two timelines, so that each fills in the periods in which the other has no results.
     let both = combine_rows(&Versioned::default(), &[&a, &b]);
     let scheduled = Spans::new([a.scheduled, b.scheduled].concat()).into();
     Timeline { scheduled, ..both }

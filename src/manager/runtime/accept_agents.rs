@@ -82,8 +82,7 @@ fn handle_connection(
             }
         }
         (Err(AcceptError::Failed(error)), None) => pass.log_failure(&error),
-        // Use `report_failure`, which logs the error only once, no matter how often the agent
-        // retries.
+        // `report_failure` logs the error only once, no matter how often the agent retries.
         (Err(AcceptError::Failed(error) | AcceptError::Refused(error)), Some(name)) => {
             core.report_failure(format!("agent {name} asks to join: {error}"));
         }
@@ -101,8 +100,8 @@ fn redeem_invitation(
     secret: [u8; 32],
 ) -> Result<()> {
     // A new agent may be on a different network, so prevent it from probing existing targets that
-    // have private addresses. Don't do this for a machine that replaces an active agent, because it
-    // takes over all of that agent's targets.
+    // have private addresses. Skip this if the machine replaces an active agent, because the
+    // replacement must take over all of that agent's targets.
     if core.link_named(name).is_none() {
         core.pin_private_targets(name, origin)?;
     }

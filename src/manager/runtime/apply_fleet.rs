@@ -229,8 +229,8 @@ impl Core {
             return;
         };
         let stamp = files::stamp(&path);
-        // Reload if a step of the system clock, in either direction, has made the recorded time of
-        // a fleet edit wrong. Reloading corrects that time.
+        // Reload the fleet file if the system clock was stepped, in either direction, and the
+        // recorded time of a fleet edit is now wrong. Reloading corrects that time.
         let is_misdated = self.fleet().catalogue.is_misdated(self.now());
         if stamp == before && error.is_none() && !is_misdated {
             return;

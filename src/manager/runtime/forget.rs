@@ -33,8 +33,7 @@ impl Core {
     ///
     /// # Errors
     ///
-    /// Fails without hiding anything if the catalogue (the history of fleet changes) can't be
-    /// saved.
+    /// Fails without hiding anything if the history of fleet changes can't be saved.
     pub fn forget(self: &Arc<Core>, patterns: &[Pattern], names: &[Name]) -> Result<()> {
         let mut file = lock(&self.file);
         let mut fleet = Fleet::clone(&self.fleet());

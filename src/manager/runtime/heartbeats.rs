@@ -54,8 +54,8 @@ impl Core {
         format_secret(&self.identity.derive(&unique))
     }
 
-    /// Saves the secrets of the check-in URLs if they have changed. If that fails, it is retried in
-    /// the next housekeeping round.
+    /// Saves the secrets of the check-in URLs if they have changed. If saving fails, the next
+    /// housekeeping round retries it.
     pub(super) fn save_heartbeat_secrets(&self) {
         let mut current = lock(&self.heartbeat_secrets);
         if current.is_saved {

@@ -35,8 +35,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
-/// Old history is deleted once every this many housekeeping rounds. Agent state is saved at the
-/// same interval, because saving it more often would account for half of all disk writes.
+/// Number of housekeeping rounds between deletions of old history. Agent state is saved at the same
+/// interval, because more frequent saves would account for half of all disk writes.
 const RETAIN_ROUNDS: u64 = 60;
 
 /// The state of the file from which the current fleet was loaded.
@@ -46,8 +46,8 @@ struct FleetFile {
     stamp: Option<Stamp>,
     /// The error from the last attempt to load the file. Loading is retried while this is set.
     error: Option<Error>,
-    /// The contents of the loaded fleet file, or `None` once a copy has been saved for the
-    /// manager's next start.
+    /// The contents of the loaded fleet file, held until a copy has been saved for the manager's
+    /// next start. `None` after that.
     unsaved: Option<Vec<u8>>,
     /// The catalogue (the history of fleet changes) as it was last saved to the data directory.
     saved_catalogue: Option<Arc<Catalogue>>,
@@ -173,9 +173,8 @@ impl Core {
         Ok(())
     }
 
-    /// Saves the catalogue (the history of fleet changes) and a copy of the loaded fleet file for
-    /// the next start. If that fails, for example on a full disk, it is retried in the next
-    /// housekeeping round.
+    /// Saves the history of fleet changes and a copy of the loaded fleet file, for use at the next
+    /// start. If saving fails, for example on a full disk, the next housekeeping round retries it.
     fn save_fleet_copy(&self) {
         if let Err(error) = self.save_unsaved(&mut lock(&self.file)) {
             self.report_failure(error.to_string());
@@ -184,9 +183,9 @@ impl Core {
 
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // Save the catalogue (the history of changes to the fleet) before overwriting the saved
-        // copy of the fleet file. After an upgrade from a release that had no catalogue, the old
-        // copy is needed to create one.
+        // Save the catalogue, which records changes to the fleet, before overwriting the saved copy
+        // of the fleet file. After an upgrade from a release without a catalogue, the old copy is
+        // needed to create the catalogue.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;
@@ -214,7 +213,7 @@ impl Core {
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // Save each agent's state in the first round after startup too, so that a recent timestamp
+        // Also save each agent's state in the first round after startup, so that a recent timestamp
         // is on disk. After a reboot, a host without a real-time clock uses that timestamp as a
         // lower bound for the current time.
         let is_saving = is_retaining || round == 1;
@@ -285,9 +284,9 @@ impl Core {
         snapshot
     }
 
-    /// Runs the evaluation thread, which updates the targets' states when results arrive, and at
-    /// least once a second. The thread never blocks on the disk or on an alert receiver while those
-    /// states are locked.
+    /// The main loop of the evaluation thread. It updates the targets' states whenever results
+    /// arrive, and at least once a second. It never blocks on the disk or on an alert receiver
+    /// while it holds the lock on those states.
     fn evaluation_loop(self: Arc<Core>) {
         let mut rounds = Rounds::default();
         loop {

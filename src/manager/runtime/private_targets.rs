@@ -1,8 +1,7 @@
-//! Prevents an agent that joins from another network from probing the fleet's targets that have
-//! private addresses.
+//! Prevents an agent that joins from another network from probing targets with private addresses.
 //!
-//! At 192.168.1.1, for example, such an agent would reach its own router, and its successes could
-//! mask a real failure.
+//! For example, if such an agent probed 192.168.1.1, it would reach its own router, and its
+//! successful probes could mask a real failure.
 
 use std::sync::Arc;
 

@@ -49,8 +49,8 @@ words! {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MutePeriod {
     pub cause: Cause,
-    /// The patterns that select the muted targets. There is always at least one, and exactly one in
-    /// a stored silence.
+    /// The patterns that select the muted targets. This is never empty, and a stored silence has
+    /// exactly one pattern.
     pub targets: Vec<Pattern>,
     pub from: Wall,
     pub until: Wall,
@@ -88,9 +88,9 @@ impl Muted<'_> {
             _ => &self.active,
         };
 
-        // For a time in the past, look up the name that the target had at that time, because
-        // maintenance windows are matched against it. Silences are always matched against the
-        // current name.
+        // If `at` is in the past, look up the name that the target had then. Maintenance windows
+        // are matched against that name, whereas silences are always matched against the current
+        // one.
         let past = self.others.filter(|_| at != self.now);
         let known = past.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
         let historical = known.map_or(target, |known| known.name_and_group_at(at));
@@ -112,8 +112,8 @@ impl Muted<'_> {
         periods.iter().filter(|period| period.exclude).map(|period| period.span).collect()
     }
 
-    /// Returns why `group` is currently muted, or `None` if it is not. This is used to mute the
-    /// group's agents as well, because they are at the same site as its targets.
+    /// Returns why `group` is currently muted, or `None` if it is not. Callers use this to mute the
+    /// group's agents too, because they are at the same location as the group's targets.
     pub fn cause_of_group(&self, group: &Name) -> Option<Cause> {
         for &(cause, patterns) in &self.active {
             if patterns.iter().any(|pattern| pattern.matches_group(group)) {
@@ -128,8 +128,8 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The time of the last fleet edit that the silences' target patterns reflect. Targets that
-    /// were renamed in later edits still appear in the patterns under their old names.
+    /// The time of the last fleet edit whose target renames have been applied to the silences'
+    /// patterns. A target that was renamed later still appears in the patterns under its old name.
     named_at: Option<Wall>,
 }
 

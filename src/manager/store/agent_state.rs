@@ -36,11 +36,11 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
-    /// Whether this disconnection dates from the manager's startup, meaning that the agent had not
-    /// connected since then. If so, `heard` is the manager's start time.
+    /// Whether this disconnection began when the manager started, because the agent had not
+    /// connected yet. If so, `heard` is the manager's start time.
     pub(crate) since_start: bool,
-    /// Whether the disconnection is assumed to be due to an outage at the agent's location, because
-    /// no other cause is known.
+    /// Whether the disconnection has no known cause, and is therefore counted as an outage at the
+    /// agent's location.
     pub(crate) unexplained: bool,
 }
 
@@ -56,8 +56,9 @@ impl Disconnection {
     }
 }
 
-/// The setting of an agent's clock during a range of records: the boot time that it implies, and
-/// its offset from the manager's clock. See [`super::clock_correction`].
+/// How an agent's clock was set while it wrote a range of records. This includes the host's boot
+/// time according to that clock, and the offset from the manager's clock. See
+/// [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClockSetting {
     pub epoch: Epoch,
@@ -66,16 +67,16 @@ pub struct ClockSetting {
     pub boot: String,
     /// The host's boot time according to the agent's clock, computed as wall time minus uptime.
     pub base_ms: i64,
-    /// The host's uptime in milliseconds at the first and last records to which this clock setting
-    /// applies.
+    /// The host's uptime in milliseconds at the time of the first and the last record that this
+    /// `ClockSetting` covers.
     pub up_ms: Option<(u64, u64)>,
-    /// How far the agent's clock was ahead of the manager's in milliseconds, as measured from a
-    /// keepalive. `None` if it has not been measured.
+    /// The number of milliseconds by which the agent's clock was ahead of the manager's, as
+    /// measured from a keepalive. `None` if it has not been measured.
     pub ahead_ms: Option<i64>,
     /// Set by earlier releases if `ahead_ms` was inferred rather than measured.
     pub is_estimate: Option<bool>,
-    /// `Some(true)` if `ahead_ms` is final, and is no longer adjusted when the manager's clock is
-    /// stepped. Otherwise `None`.
+    /// `Some(true)` if `ahead_ms` is final, meaning that steps of the manager's clock no longer
+    /// adjust it. `None` is used instead of `Some(false)`.
     pub is_settled: Option<bool>,
 }
 
@@ -88,13 +89,15 @@ pub struct AgentState {
     pub id: Option<Id>,
     pub saved: Wall,
     pub clock_offset_ms: Option<i64>,
-    /// The ranges of records that the agent last reported holding, oldest epoch first.
+    /// The ranges of records that the agent had stored as of its last report, oldest epoch (agent
+    /// run) first.
     pub announced_epochs: Vec<EpochRange>,
     pub states: Vec<RowState>,
-    /// The settings that the agent's clock has had, each covering a range of records, oldest first.
+    /// The history of how the agent's clock was set, oldest first. Each entry applies to a range of
+    /// records.
     pub clock_sets: Vec<ClockSetting>,
     /// The ID of the host's latest boot, and the boot time in milliseconds on the manager's clock.
-    /// Each update replaces the list with a single entry.
+    /// Although this is a list, each update leaves only one entry in it.
     pub boots: Vec<(String, i64)>,
     /// Whether the agent's clock has been compared with the manager's since this state was loaded.
     /// The comparison happens when a keepalive arrives. This field is not saved to disk.
@@ -102,7 +105,8 @@ pub struct AgentState {
     /// The uptime of the agent's host, in milliseconds, when its clock was last compared with the
     /// manager's. The clocks are compared at each keepalive.
     pub compared_up_ms: Option<u64>,
-    /// The clock offset for runs of the agent that have no entry in `clock_sets`.
+    /// The fallback clock offset, in milliseconds, for agent runs that have no entry in
+    /// `clock_sets`.
     pub otherwise_ms: Option<i64>,
     /// The latest disconnections, oldest first.
     pub away: Vec<Disconnection>,
@@ -115,7 +119,8 @@ impl AgentState {
         ranges.map(|r| (r.last + 1).saturating_sub(r.first)).sum()
     }
 
-    /// Records the start of a disconnection.
+    /// Records the start of a disconnection. `heard` is when the agent's last message arrived,
+    /// `from` is when the disconnection was noticed, and `text` is the reason.
     pub fn record_disconnect(&mut self, heard: Wall, from: Wall, text: &str) {
         for (is_brief, limit) in [(true, BRIEF_AWAY_MAX), (false, LONG_AWAY_MAX)] {
             let count = self.away.iter().filter(|away| away.is_brief() == is_brief).count();

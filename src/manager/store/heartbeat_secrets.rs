@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The time of the fleet file edit from which the target names in `secrets` were taken. A
-    /// target that was renamed after this time is still listed under its old name.
+    /// The time of the fleet file edit as of which the target names in `secrets` are valid. A
+    /// target that was renamed later is still listed under its old name.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -46,9 +46,8 @@ impl HeartbeatSecrets {
         let mut inherited = ByName::default();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
-            // If a rename (the `was` setting) merges two targets, both secrets map to the same
-            // name. Keep the one that was stored under the old name, because jobs already send
-            // their check-ins to the URL that contains it.
+            // If a rename merges two targets, both secrets map to the same name. Keep the renamed
+            // target's secret, because jobs already send their check-ins to its URL.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }
@@ -65,8 +64,8 @@ impl HeartbeatSecrets {
         HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
-    /// Sets `secret_hash` on each heartbeat target in `targets` to the hash of the secret in that
-    /// target's check-in URL.
+    /// Sets the `secret_hash` of each heartbeat in `targets`, by hashing the secret in its check-in
+    /// URL.
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };

@@ -34,7 +34,7 @@ fn file(data: &Path, agent: &Name, extension: &str) -> PathBuf {
 
 /// The file extension of an invitation for an agent that has not joined yet.
 const FIRST_INVITATION: &str = "invitation";
-/// The file extension of an invitation for a new machine that replaces an existing agent.
+/// The file extension of an invitation that moves an existing agent to a new machine.
 const REPLACEMENT_INVITATION: &str = "machine";
 
 fn invitation_file(data: &Path, agent: &Name) -> PathBuf {

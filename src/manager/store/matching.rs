@@ -17,8 +17,8 @@ use crate::sys::journal::{Item, SegmentName, walk};
 /// A [`Matcher`] that maps the records in one agent's history to targets, taking the agent's former
 /// names into account.
 ///
-/// Matching a result requires the address in the target's `began` record. If reading starts after
-/// that record, this type searches backwards for it.
+/// To match a result, it needs the target's address from the `began` record that marks the start of
+/// probing. If reading starts after that record, the matcher searches backwards for it.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,
@@ -67,8 +67,8 @@ pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> Ag
     AgentNames::new(catalogue, read_former_names(dir), agent)
 }
 
-/// A backward search for `began` records, which mark the start of probing. It reads each segment at
-/// most once.
+/// A backward search through the history for `began` records, which mark when an agent started
+/// probing a target. Each segment file is read at most once.
 struct EarlierRecords {
     /// The sequence number at which the backward search started. Only earlier records are searched.
     before: u64,
@@ -88,9 +88,9 @@ impl EarlierRecords {
         EarlierRecords { before, offset_ms, unread, found: HashMap::new() }
     }
 
-    /// Searches the earlier records for the latest `began` record (the start of probing) of the
-    /// target `name`, and returns its details. Returns `None` if there is no such record, or if
-    /// records after it were lost.
+    /// Searches the earlier records for the latest `began` record of the target `name`, which marks
+    /// when the agent started probing it. Returns that record's details, or `None` if it doesn't
+    /// exist or any later records were lost.
     fn find(&mut self, dir: &Path, name: &Name, catalogue: &Catalogue) -> Option<Probing> {
         while !self.found.contains_key(name) {
             let segment = self.unread.pop()?;

@@ -17,16 +17,16 @@ use crate::model::{Epoch, Id};
 use crate::sys::files::{self, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 
-/// Maximum number of agent runs to remember after all their records have been deleted. Remembering
-/// a run prevents its records from being fetched from the agent again.
+/// Maximum number of agent runs to remember after all their records have been deleted. The manager
+/// remembers these runs so that it doesn't fetch their records from the agent again.
 const DELETED_MAX: usize = 1000;
 /// Maximum size of the run log, enough for more than 100,000 agent runs.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The number of padding bytes in the run log's last line. They reserve disk space for entries that
 /// are added later.
 const PADDING_BYTES: usize = 1024;
-/// Additional padding for each run in the log, in bytes. It reserves disk space for recording a
-/// deletion, which makes the run's entry longer.
+/// Additional padding for each run in the log, in bytes. It reserves disk space so that the run's
+/// entry can grow when some of its records are deleted.
 const PADDING_BYTES_PER_RUN: usize = 32;
 
 /// A sequence number within one run of an agent, with the record totals up to that point.
@@ -67,8 +67,8 @@ pub struct Runs {
     is_dirty: bool,
 }
 
-/// Returns the path of the file that lists an agent's runs (one for each time the agent was
-/// started).
+/// Returns the path of the file that lists an agent's runs. Each start of the agent begins a new
+/// run.
 pub fn path(data: &Path, id: Id) -> PathBuf {
     data.join("runs").join(format!("{id}.jsonl"))
 }
@@ -119,11 +119,11 @@ impl Runs {
         Ok(())
     }
 
-    /// Replaces the file with `text`, followed by a trailer that includes padding. If the disk is
-    /// full, overwrites the file in place instead.
+    /// Replaces the file's content with `text` and a padded trailer. If the disk is full,
+    /// overwrites the file in place instead.
     ///
-    /// The padding lets the text grow without enlarging the file. The text grows whenever it notes
-    /// that records were deleted from the history, and that must work even on a full disk.
+    /// The padding lets the text grow without enlarging the file. This matters because deleting
+    /// records from the history adds to the text, and deletion must work on a full disk.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
         match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
@@ -153,8 +153,8 @@ impl Runs {
         content.into_bytes()
     }
 
-    /// Keeps at most [`DELETED_MAX`] entries for agent runs whose records have all been deleted,
-    /// and drops the oldest of any excess.
+    /// Limits the number of runs whose records have all been deleted to [`DELETED_MAX`], by
+    /// removing the oldest ones from the log.
     fn forget_oldest(&mut self) {
         let mut deleted = self.oldest_first();
         deleted.retain(|run| run.deleted.last >= run.end.last);

@@ -36,8 +36,8 @@ struct Exported {
 
 object_fields!(Exported: places);
 
-/// Returns how far each export has got in delivering records, according to the exports' state files
-/// in the data directory.
+/// Reads the exports' state files in the data directory, and returns the positions up to which each
+/// export has delivered records.
 pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     let dir = data.join("exports");
     let names = files::list_dir(&dir)?;
@@ -107,8 +107,8 @@ struct OpenSegment {
 }
 
 impl Tail {
-    /// Creates a `Tail` that resumes reading after the positions in `places`. An agent run that has
-    /// no position there is read from its first record.
+    /// Creates a `Tail` that resumes reading after the positions in `places`. If `places` has no
+    /// position for one of an agent's runs, that run is read from its first record.
     pub fn new(data: &Path, places: Positions) -> Tail {
         Tail { data: data.to_path_buf(), positions: places, open: HashMap::new(), turn: 0 }
     }
@@ -116,8 +116,9 @@ impl Tail {
     /// Calls `each` for everything that was appended since the last call. Returns whether there may
     /// be more to read.
     ///
-    /// After reading `max_lines` records from one epoch, this moves on to the next agent. If `each`
-    /// returns `Break`, this returns early, and the next call starts with the following agent.
+    /// Reading moves on to the next agent after `max_lines` records from a single agent run. If
+    /// `each` returns `Break`, polling stops early, and the next call starts with the following
+    /// agent.
     pub fn poll(
         &mut self,
         max_lines: usize,
@@ -163,9 +164,9 @@ impl Tail {
         Ok(has_more)
     }
 
-    /// Removes the read positions of agent `id`'s epochs (runs) that no longer exist, meaning those
-    /// that are not in `seen`. Returns the ranges of records in those epochs that were deleted
-    /// before they could be read.
+    /// Removes the read positions for the runs of agent `id` that no longer exist, that is, are not
+    /// in `seen`. Returns the ranges of records in those runs that were deleted before they could
+    /// be read.
     fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.positions.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));
@@ -180,10 +181,10 @@ impl Tail {
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
 
-    /// Passes an epoch's records to `each`, continuing from where the last call left off. After a
-    /// read error, the next call tries again.
+    /// Passes the records of one agent run (epoch) to `each`, continuing from where the last call
+    /// left off. After a read error, the next call tries again.
     ///
-    /// `each` can return `false` to stop early. Returns `true` if it did so.
+    /// Returns `true` if `each` stopped the iteration early by returning `false`.
     fn read_epoch(
         &mut self,
         key: RunId,

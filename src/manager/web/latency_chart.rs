@@ -114,8 +114,8 @@ pub fn render(
     }
     let latency_axis = LatencyAxis::new(lines.iter().flatten().copied().max().unwrap_or_default());
 
-    // Use the probe interval to decide what counts as a gap in the line, because empty time buckets
-    // are normal if probes are further apart than one bucket.
+    // Use the probe interval to decide where to break the chart's line. Empty time buckets alone
+    // don't indicate a gap, because probes may be more than one bucket apart.
     let interval = status.rows.iter().map(|row| row.interval).max().unwrap_or_default();
     let gap_max = (interval.as_millis() as u64 / time_axis.bucket_ms) as usize;
     let mut paths = String::new();
@@ -146,8 +146,8 @@ pub fn render(
 
 /// Returns the median latency of each time bucket in microseconds, or 0 if no probe succeeded.
 ///
-/// The history has a separate series for each group that the target has been in, and for each
-/// machine that has used the agent's name. If there are several, each bucket gets the highest of
+/// There is a separate series for each group that the target has been in, and for each machine that
+/// has run under this agent name. If there are several series, each bucket gets the highest of
 /// their medians.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
     let sums = view.trends.lock_data();
@@ -207,7 +207,7 @@ struct LineLabel {
     text: String,
 }
 
-/// Labels the end of each line with the agent's name and latency.
+/// Labels the end of each plotted line with the agent's name and latency.
 fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> String {
     let mut labels = Vec::new();
     for (line_index, (row, line)) in rows.iter().zip(lines).enumerate() {
@@ -217,7 +217,8 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> S
             State::Down | State::Unreachable => "down".to_string(),
             State::Stale | State::Unknown => "no data".to_string(),
         };
-        // Lower the baseline so that the text is centred on the line.
+        // Move the text's baseline down by 4 pixels, to centre the label vertically on the plotted
+        // line.
         let y = last_us.map_or(HEIGHT / 2, |us| axis.y(us)) + 4;
         let text = format!("{} {value}", truncate(row.agent.as_str(), 12));
         labels.push(LineLabel { y, line_index, text });
@@ -287,8 +288,8 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
         let at = zone.to_utc(Wall(step * step_ms));
         if at < earliest {
             // Skip a label that would lie in the left margin or before the start of the axis. This
-            // happens when the clocks were set back, so that the label's local time occurred twice
-            // and maps to its first occurrence.
+            // can happen when clocks go back: the label's local time then occurs twice, and
+            // `to_utc` returns the first occurrence.
             continue;
         }
         let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;

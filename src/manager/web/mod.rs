@@ -1,8 +1,8 @@
 //! The manager's HTTP interface: the status page, the API, metrics and badges.
 //!
-//! Apart from silences and heartbeats, the interface is read-only. It runs on its own threads, reads the history
-//! from disk, and computes only what a response needs. Target states are cached for half a second,
-//! however many clients there are.
+//! Apart from silences and heartbeats, the interface is read-only. It runs on its own threads,
+//! reads the history from disk, and computes only what a response needs. Target states are cached
+//! for half a second, and all clients share that cache.
 //!
 //! Public responses never contain addresses, agents, error messages from agents, or target names
 //! that are derived from an address.
@@ -46,7 +46,7 @@ use crate::sys::files::read_token;
 
 /// How long a cached [`View`] is reused before it is rebuilt.
 const VIEW_LIFETIME: Duration = Duration::from_millis(500);
-/// Maximum number of pages cached per view.
+/// Maximum number of rendered pages that each `View` caches.
 const PAGES_MAX: usize = 16;
 
 /// The state shared by all HTTP requests.
@@ -151,8 +151,8 @@ impl Web {
         Arc::clone(names)
     }
 
-    /// Determines a request's access level. A group's token is presented in the same way as the
-    /// manager's token, but grants access only to that group.
+    /// Determines a request's access level. A client sends a group's token in the same way as the
+    /// manager's token, but gets access only to that group.
     fn grant(&self, request: &Request) -> Result<Grant> {
         let fleet = self.core.fleet();
         if request.header("authorization").is_some() {
@@ -232,7 +232,7 @@ impl Web {
     }
 
     /// Returns each target's status as seen by each of its agents. The targets' overall states and
-    /// display names are those in `view`.
+    /// display names are taken from `view`.
     fn agent_rows(&self, view: &View, targets: &[&ListedTarget]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
         let mut rows_by_target = Vec::new();

@@ -57,9 +57,9 @@ pub struct Page {
 type Cells = BTreeMap<(String, u64), String>;
 
 impl Page {
-    /// Adds the banner that shows the overall status. `beside` is the tag and content of the HTML
-    /// element to place next to the heading. The heading, without its markup, also becomes the page
-    /// title.
+    /// Adds the banner that shows the overall status, and sets the page title to `heading` without
+    /// its markup. `beside` holds the tag and content of an HTML element to place next to the
+    /// heading.
     pub fn add_verdict(
         &mut self,
         class: StateClass,
@@ -198,8 +198,8 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
         loop {
-            // End the stream if the page's target has been removed. There would be nothing more to
-            // write, and a client's disconnection is only detected by writing.
+            // End the stream if the page's target has been removed. Otherwise this loop would have
+            // nothing to write, and so would never notice that the client has disconnected.
             let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
             events.send("cells", &changed_cells(&sent.cells, &page.cells).json())?;
             sent = page;

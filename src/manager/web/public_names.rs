@@ -32,8 +32,7 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
-    /// The part of the fleet's history that the viewer may see: which targets, and during which
-    /// periods.
+    /// The targets that the viewer may see, and the periods of their history that are visible.
     pub part: Selection,
 
     /// All targets, sorted by name.
@@ -52,8 +51,8 @@ pub struct DisplayNames {
 }
 
 impl DisplayNames {
-    /// Builds the display names for a fleet. `manager` is used to derive pseudonyms for the public
-    /// page, and may be `None` if there is no such page.
+    /// Builds the display names for a fleet. The public page's pseudonyms are derived from the
+    /// `manager` identity, which may be `None` if there is no public page.
     pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> DisplayNames {
         DisplayNames::build(fleet, |target| {
             let manager = manager?;

@@ -22,7 +22,7 @@ const CSV: &str = "text/csv; charset=utf-8";
 /// Handles `/report`. By default, the report covers the previous calendar month.
 ///
 /// Times are shown in the fleet's time zone, unless the report covers a single group that has its
-/// own.
+/// own time zone.
 pub fn page(web: &Web, view: &View, request: &Request) -> Result {
     let (patterns, part) = match &view.grant {
         Grant::Public => return access::login(&view.grant),
@@ -148,8 +148,8 @@ fn navigation(report: &Report, request: &Request) -> String {
     format!("<nav>{links}</nav>")
 }
 
-/// Formats a link to a report on the same targets. The link's query consists of `query` and the
-/// parameters of `request` that are named in `kept`.
+/// Formats a link to another report on the same targets. The link's query string is `query`, plus
+/// the parameters named in `kept`, which are copied from `request`.
 fn link(request: &Request, kept: &[&str], query: &str, text: &str) -> String {
     let mut query = query.to_string();
     for name in kept.iter().chain(&["target", "unobserved"]) {

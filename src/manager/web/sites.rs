@@ -18,7 +18,7 @@ use crate::model::maintenance::Span;
 /// Maximum number of site outages on the page.
 const OUTAGES_MAX: usize = 10;
 
-/// Returns the recent availability of each agent's site. The list is empty for public viewers.
+/// Returns the recent availability of each agent's location. The list is empty for public viewers.
 pub fn recent(view: &View) -> Vec<SiteReport> {
     if view.is_public() {
         return Vec::new();
@@ -38,7 +38,8 @@ pub fn statistics(agent: &AgentStatus, sites: &[SiteReport]) -> Vec<String> {
     notes
 }
 
-/// Adds the list of site outages, ongoing ones first. The section is empty if there are none.
+/// Adds a section that lists the outages at the agents' locations, ongoing ones first. The section
+/// is empty if there are no outages.
 pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let mut outages = newest_outages(sites);
     outages.sort_by_key(|(site, outage)| site.end_of(outage).is_some());
@@ -76,8 +77,8 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
 }
 
-/// Given a recovery (`change`), returns whether it is about an agent, and the problem that it ended
-/// overlaps one of that agent's outages in `sites`.
+/// Returns whether the recovery `change` is already covered by an outage in `sites`. That is the
+/// case if it concerns an agent, and the agent's problem overlapped one of its listed outages.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = Span { from: change.was.since, until: change.is.since };

@@ -27,8 +27,8 @@ use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
-/// The normal number of targets per page. Pages are enlarged if more targets than this need
-/// attention.
+/// The default number of targets per page. The page size is increased if more targets than this
+/// need attention.
 const ROWS_MAX: usize = 200;
 /// Upper limit on the number of targets per page. If more than `ROWS_MAX` targets need attention,
 /// the page size grows up to this limit so that they fit on the first page.
@@ -41,11 +41,11 @@ const PROBLEMS_MAX: usize = 8;
 const PHONE_PROBLEMS_MAX: usize = 4;
 /// Maximum number of targets that are listed by name above the table of current problems.
 const PROBLEM_NAMES_MAX: usize = 100;
-/// Maximum number of location columns in the matrix of current problems.
+/// Maximum number of columns for agent locations in the table of current problems.
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
-/// Maximum number of names in a group heading's list of the targets that are not down.
+/// Maximum number of targets that a group's heading names in addition to those that are down.
 const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
@@ -113,7 +113,7 @@ pub fn needs_attention(overall: &OverallStatus) -> bool {
 }
 
 /// Sorts targets by group, starting with the groups that have the worst states. Ungrouped targets
-/// come last in a tie.
+/// come after any groups whose state is equally bad.
 fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v ListedTarget> {
     let mut targets: Vec<&ListedTarget> = targets.collect();
     let group_count = targets.iter().map(|target| target.position.group_rank + 1).max();
@@ -131,7 +131,7 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
     targets
 }
 
-/// Returns the label to display for `class`, whose members are `targets`.
+/// Returns the label to display for `targets`, which are all in the state class `class`.
 ///
 /// The `Unreachable` class also covers targets that have no results. If none of `targets` is
 /// actually unreachable, a more specific label is returned, such as "without results".
@@ -175,8 +175,8 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     } else {
         let (worst, count) = counts.remove(0);
         let (colour, text) = headline(view, worst, count);
-        // Link the heading to a filter for the worst state, unless all targets are in that state
-        // and the filter would have no effect.
+        // Make the heading a link that filters by the worst state. Omit the link if all targets are
+        // in that state, because the filter would have no effect.
         (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", &text) })
     };
 
@@ -304,9 +304,8 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
 /// Returns a paragraph that names the targets with problems, so that the names are visible without
 /// scrolling.
 ///
-/// The paragraph supplements the table of problems. It is omitted if that table fits on a phone's
-/// screen, and is shown on larger screens only if the table omits some of the targets with
-/// problems.
+/// The paragraph supplements the table of problems. On a phone, it is shown if the table doesn't
+/// fit on the screen. On larger screens, it is shown only if the table is truncated.
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
     if problems.len() <= PHONE_PROBLEMS_MAX {
         return String::new();
@@ -428,9 +427,9 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
 
 /// Adds the targets to the page, group by group.
 ///
-/// In a large fleet, a group is collapsed if all of its targets are healthy, or if it is large and
-/// they are all down or all unreachable. A group with both healthy and unhealthy targets stays
-/// open, and only its healthy targets are collapsed.
+/// In a large fleet, a group is collapsed if all of its targets are healthy. A large group is also
+/// collapsed if its targets are all down or all unreachable. A group with both healthy and
+/// unhealthy targets stays open, and only its healthy targets are collapsed.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
     let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
     let has_groups = rows.iter().any(|row| row.config.group.is_some());
@@ -470,8 +469,8 @@ fn add_table<'r>(
     for TargetRow { status, config } in rows {
         let name = status.name;
         let tags = config.tags.join(" ");
-        // Omit the address in public views. Also omit it for a target that has a problem, because
-        // the line with the problem's details already shows it.
+        // Omit the address in public views. Also omit it if the target has a problem, because the
+        // details shown below the target already include the address.
         let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
         let address =
             if hides_address { String::new() } else { escape_html(&status.address.to_string()) };
@@ -486,7 +485,8 @@ fn add_table<'r>(
 /// Returns the state shared by a group's `members` if they are all down or all unreachable. Returns
 /// `None` otherwise, or if there are fewer than two members.
 fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
-    // The targets are sorted by state category, so it is enough to compare the first and the last.
+    // The targets are sorted by state, so they all have the same state if the first and the last
+    // do.
     let [first, .., last] = members else {
         return None;
     };
@@ -587,8 +587,8 @@ fn pagination(query: &Query, page_count: usize) -> String {
     format!("<section class=\"q\"><p>Page {page} of {page_count} {links}</p></section>")
 }
 
-/// Formats the list of agents, disconnected ones first. Each entry includes the statistics of the
-/// agent's site (its host and network).
+/// Formats the list of agents, disconnected ones first. Each entry includes statistics about the
+/// agent's host and network.
 fn agent_list(view: &View, sites: &[SiteReport]) -> String {
     let mut agents: Vec<&AgentStatus> = view.agents.iter().collect();
     agents.sort_by_key(|agent| agent.is_connected());
@@ -674,8 +674,8 @@ fn recent_events(view: &View, sites: &[SiteReport]) -> String {
         .collect()
 }
 
-/// Formats a recovery as a list item. Returns `None` unless it is about a target, or about an agent
-/// and the view is not public.
+/// Formats the recovery of a target or an agent as a list item. Returns `None` for other subjects,
+/// and for agents if the view is public.
 fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     let subject = match recovery.subject {
         Subject::Target(target) => target_link(target),

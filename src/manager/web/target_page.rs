@@ -118,8 +118,8 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 /// Formats five tiles: the uptime over the last day, week and month, and the recent p50 and p95
 /// latencies.
 ///
-/// If the history is so short that an uptime tile would cover the same period as the previous one,
-/// that tile is left empty. So are the latency tiles of a heartbeat.
+/// An uptime tile is left empty if the history is so short that it would cover the same period as
+/// the previous tile. The latency tiles are left empty for a heartbeat.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String; 5] {
     let name = view.fleet_name(status.name);
     let mut previous_window = format_window(0, age);
@@ -150,8 +150,8 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
     [day, week, month, p50, p95]
 }
 
-/// Formats the uptime over the last `days` days. It is annotated with the downtime or, if there was
-/// none, with the share of failed probes.
+/// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
+/// no downtime, the note gives the share of failed probes instead.
 fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
     let sums = view.trends.lock_data();
     let uptime = sums.past.uptime_of(target, None, days, view.now, &view.names.part);

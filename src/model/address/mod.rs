@@ -55,8 +55,8 @@ impl TargetAddress {
         Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
     }
 
-    /// Returns the period in `heartbeat:PERIOD`, without validating it. Returns `None` for any other
-    /// text, including a host called `heartbeat` with a port.
+    /// Extracts `PERIOD` from `heartbeat:PERIOD`, without validating it. Returns `None` for any
+    /// other text, including a `host:port` address whose host is named `heartbeat`.
     pub(crate) fn heartbeat_period(text: &str) -> Option<&str> {
         let (scheme, period) = text.split_once(':')?;
         let is_port = period.bytes().all(|byte| byte.is_ascii_digit());

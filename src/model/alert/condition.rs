@@ -22,7 +22,7 @@ words! {
         /// A certificate expires soon or is invalid.
         Certificate = "certificate",
         Partly = "partly up",
-        /// A manager is receiving, evaluating and storing results.
+        /// The manager is working: it is receiving, evaluating and storing results.
         Alive = "alive",
         /// The target is up, or the agent is connected.
         Fine = "fine",
@@ -84,8 +84,8 @@ impl TimedCondition {
         self.condition == Condition::Fine
     }
 
-    /// Returns whether this condition differs from the earlier one, `was`. A newer expiry warning
-    /// for the same certificate counts as different.
+    /// Returns whether this condition differs from the earlier condition `was`. Two certificate
+    /// warnings count as different if this one is newer.
     pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

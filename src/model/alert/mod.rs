@@ -48,8 +48,8 @@ words! {
         Agent = "agent",
         /// A target is up overall, but can't be reached from some locations.
         Partly = "partly",
-        /// The manager's periodic message that it is still running, or an agent's report that its
-        /// manager is unreachable.
+        /// A watchdog message. The manager sends one periodically to show that it is running, and
+        /// an agent sends one if its manager is unreachable.
         Alive = "alive",
     }
 }
@@ -251,8 +251,8 @@ impl AlertRule {
     /// Returns how long to keep resending a recovery message.
     ///
     /// Only Alertmanager needs this. When it restarts, it forgets its alerts but remembers whom it
-    /// has notified. A recovery that is sent only once might therefore never reach those
-    /// recipients.
+    /// has notified. If the recovery were sent only once, those people might never be told about
+    /// it.
     pub fn ends_repeated_for(&self) -> Duration {
         let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
@@ -279,13 +279,14 @@ pub enum Subject {
     /// the target is up overall but down for some agents.
     Locations(Name),
     Manager(Name),
-    /// An alert receiver. Its events report whether it is accepting messages.
+    /// An alert receiver. Events for this subject report whether the receiver is accepting
+    /// messages.
     Receiver(Name),
-    /// A configured export of probe results. Events for this subject report whether the export is
-    /// disabled because of a missing environment variable.
+    /// An export of probe results. Its events report whether a missing environment variable has
+    /// disabled it.
     Export(Name),
-    /// An agent. Events for this subject report whether the agent can check the targets for which
-    /// no other agent has results.
+    /// An agent's coverage of its targets. Events for this subject report whether the agent can
+    /// check the targets for which no other agent has results.
     Coverage(Name),
 }
 
@@ -332,8 +333,9 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// The number of milliseconds to subtract from the previous condition's duration. It covers
-    /// time without measurements, and time in maintenance windows that are excluded from uptime.
+    /// The number of milliseconds to subtract from the previous condition's duration. This is the
+    /// time without measurements, plus the time in maintenance windows that are excluded from the
+    /// uptime calculation.
     pub uncounted_ms: u64,
 }
 
@@ -417,8 +419,8 @@ impl Change {
         }
     }
 
-    /// Returns whether the entity that this event is about has recovered or was removed from the
-    /// fleet file.
+    /// Returns whether this event's subject, such as a target or agent, has recovered or was
+    /// removed from the fleet file.
     pub fn is_recovery(&self) -> bool {
         matches!(self.is.condition, Condition::Fine | Condition::Gone | Condition::Alive)
     }

@@ -19,7 +19,8 @@ impl Keys<'_, '_> {
     }
 }
 
-/// Reads an object of headers, converting each with `new`. Error messages never quote a value.
+/// Reads a JSON object of HTTP headers, converting each name and value with `new`. Error messages
+/// never include a header's value.
 pub(super) fn read_headers<T>(
     cx: &mut ParseContext<'_, '_>,
     count_max: usize,

@@ -405,7 +405,7 @@ pub fn read_script(cx: &mut ParseContext<'_, '_>) -> Option<Script> {
 
 fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<RawStep>> {
     let mut tls_steps = 0;
-    // Allow one extra step for starting TLS.
+    // Add one to the limit to make room for the step that starts TLS.
     let steps = cx.list(STEPS_MAX + 1, |cx| {
         let step: RawStep = cx.entry();
         if step.tls.is_some() {

@@ -1,8 +1,9 @@
 //! The settings of an HTTP check: the request to send, and what the response must satisfy.
 //!
-//! A fleet file states them as options of the presets `http` and `https`, possibly with references to
-//! environment variables. The manager expands those and sends agents an [`HttpCheck`]. An agent never
-//! expands variables in a manager's configuration, because that would expose its own environment.
+//! In a fleet file, these settings are options of the `http` and `https` presets, and may refer to
+//! environment variables. The manager expands the variables and sends agents an [`HttpCheck`]. An
+//! agent never expands variables in a configuration from a manager, because that would expose the
+//! agent's environment.
 
 mod json_field;
 

@@ -31,7 +31,7 @@ const SALT: &[u8] = b"tcpmon key 1";
 const LINE_PREFIX: &str = "tcpmon-key";
 
 words! {
-    /// What a manager that holds a key may do with the agent.
+    /// The permissions that a key gives a manager over an agent.
     pub enum Rights {
         /// The manager may receive results.
         Read = "read",
@@ -120,7 +120,7 @@ impl Identity {
         Identity { secret, id: id_from_public_key(&x25519_public(&secret)) }
     }
 
-    /// Returns the public key from which the ID is derived.
+    /// Returns the X25519 public key, from which this identity's ID is derived.
     pub fn public(&self) -> [u8; 32] {
         x25519_public(&self.secret)
     }

@@ -238,7 +238,7 @@ pub struct Maintenance {
     pub span: Span,
     /// The time zone as written in the fleet file. `None` means UTC.
     pub zone: Option<String>,
-    /// The rules of `zone`. `None` until the zone file has been loaded.
+    /// The time zone rules for `zone`, or `None` until the zone file has been loaded.
     pub clock: Option<Zone>,
     /// Whether downtime in this window is excluded from availability.
     pub exclude: bool,

@@ -106,7 +106,7 @@ impl Tally {
     }
 }
 
-/// The Prometheus labels and the counters for one pair of target and agent.
+/// The Prometheus labels and the counters for one agent-target pair.
 pub type LabelledTally<'a> = ([(&'static str, &'a str); 2], &'a Tally);
 
 /// Writes the probe metrics for every pair of target and agent.

@@ -19,8 +19,8 @@ pub type Labels<'a> = Vec<(&'static str, &'a str)>;
 /// The values of one metric, each with an optional extra label that distinguishes it.
 pub type Samples<'a> = Vec<(Option<(&'static str, &'a str)>, f64)>;
 
-/// A metric family's header (see [`Exposition::family`]), paired with that family's samples for one
-/// item, such as a target.
+/// The header of a metric family (see [`Exposition::family`]), and the samples that one item, such
+/// as a target, contributes to that family.
 pub type Metric<'a> = (&'static str, Samples<'a>);
 
 /// A writer for the Prometheus text format.

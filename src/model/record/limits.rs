@@ -9,8 +9,8 @@ pub const SEQ_MAX: u64 = 1 << 48;
 /// Maximum duration of a probe phase in microseconds: one year. Timeouts are at most a week, but
 /// the host may be suspended during a probe.
 pub const US_MAX: u64 = 366 * 86_400 * 1_000_000;
-/// Maximum number of connection attempts in one probe. This allows for every retry on every address
-/// that fits in a DNS response.
+/// Maximum number of connection attempts in one probe. This is enough for the maximum number of
+/// retries on as many addresses as fit in a DNS response.
 pub const TRIES_MAX: u64 = 65_535;
 /// Maximum number of skipped probes in one record. This is enough for 13 years at the shortest
 /// interval.

@@ -57,12 +57,12 @@ pub enum Body {
     /// Relates the wall clock to the host's uptime. Written at startup and whenever the clock is
     /// set.
     Clock { boot: String, up_ms: u64 },
-    /// The state of the agent's LAN or internet connection changed. Older managers reject unknown
-    /// events, so this is written as a `clock` event with an additional key.
+    /// The state of the agent's LAN or internet connection changed. This is serialized as a `clock`
+    /// event with an extra key, because older managers reject unknown event types.
     Path { boot: String, up_ms: u64, path: PathState },
     /// A caveat about a target's successful results, such as a redirect that was not followed. The
     /// caveat applies until the target's next `Note` or `Began` record, and a note with empty text
-    /// withdraws it. Like `Path`, it is written as a `clock` event.
+    /// clears it. Like `Path`, this variant is serialized as a `clock` event.
     Note { boot: String, up_ms: u64, target: Name, text: String },
     /// The agent began probing a target.
     Began {
@@ -70,7 +70,7 @@ pub enum Body {
         /// The address as configured, before name resolution.
         address: HostPort,
         interval: Duration,
-        /// Whether the agent was already probing the target before it restarted.
+        /// Whether the agent was already probing this target before the agent restarted.
         resumed: bool,
     },
     /// The agent stopped probing a target.

@@ -10,7 +10,7 @@ use crate::model::{Name, Wall};
 pub struct TargetSummary {
     pub target: Name,
     pub count: u64,
-    /// The start times of the first and the last probe.
+    /// When the first probe started. `to` is when the last one started.
     pub from: Wall,
     pub to: Wall,
     pub min_us: u64,

@@ -35,7 +35,7 @@ pub struct Preset {
     pub name: &'static str,
     /// HTTP: the path to request; `None` for `/`.
     pub path: Option<String>,
-    /// HTTP: the expected statuses; empty for any 2xx or 3xx.
+    /// The expected HTTP status codes. If empty, any 2xx or 3xx status is accepted.
     pub status: Vec<StatusPattern>,
     /// HTTP: text that the response body must contain.
     pub body: Option<String>,
@@ -192,13 +192,13 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         // Accept any of these replies: success, a switch to another authentication method, or an
         // error such as "Access denied".
         anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
-        // Fail on these errors, which the server reports only in reply to the login. Reject
-        // patterns are anchored at the start of the reply, so each must include the packet length.
-        // These lengths assume that the server's error messages are in English.
+        // Fail on these errors, which the server reports only in reply to the login. Each pattern
+        // includes the packet length, because reject patterns are anchored at the start of the
+        // reply. The lengths assume English error messages.
         reject: patterns(&[
             // 1040: Too many connections
             [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
-            // 1053: Server shutdown in progress
+            // MySQL error 1053: "Server shutdown in progress".
             [36, 0, 0, reply_number, 0xff, 0x1d, 0x04],
         ]),
         start: Vec::new(),
@@ -314,8 +314,8 @@ fn starts_with(texts: &[impl AsRef<[u8]>]) -> Step {
     Step::Expect(Expect { start: patterns(texts), ..Expect::default() })
 }
 
-/// Expects one of `texts` anywhere in the response, and fails if a line that starts with one of
-/// `reject` comes first.
+/// Returns a step that waits for one of `texts` anywhere in the response. The step fails if it
+/// first receives a line starting with one of `reject`.
 fn contains(texts: &[&str], reject: &[&str]) -> Step {
     Step::Expect(Expect { anywhere: patterns(texts), reject: patterns(reject), start: Vec::new() })
 }

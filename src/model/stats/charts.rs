@@ -1,10 +1,10 @@
 //! The chart data for one agent's probes of one target: probe and loss counts per hour and per day
 //! (UTC), and median latencies at four time scales.
 //!
-//! A manager may hold 100,000 of these, so the data is compressed. Latencies are stored as
-//! histogram bucket numbers (accurate to 1.6%), and every bar except the newest is delta-encoded.
-//! Updating an older bar means re-encoding the series, which is rare because results arrive almost
-//! in time order.
+//! A manager may hold this data for 100,000 agent-target pairs, so it is compressed. Latencies are
+//! stored as histogram bucket numbers (accurate to 1.6%), and every bar of a chart except the
+//! newest is delta-encoded. Updating an older bar means re-encoding the series, but that is rare
+//! because results arrive almost in time order.
 
 use super::{Ratio, ResultAccumulator, bucket_midpoint, bucket_of};
 use crate::base::keyword::words;
@@ -53,8 +53,8 @@ impl Series {
         (at.0 / self.size().0) as u32
     }
 
-    /// Returns the number of each bar in the chart, from the oldest bar to the one that contains
-    /// `now`. Bar 0 starts at the Unix epoch.
+    /// Returns the indices of the chart's bars, from the oldest bar to the one that contains `now`.
+    /// Indices are absolute: bar 0 starts at the Unix epoch.
     fn numbers(self, now: Wall) -> impl Iterator<Item = u32> {
         let last = self.number(now);
         (0..self.size().1 as u32).rev().map(move |back| last.wrapping_sub(back))
@@ -94,10 +94,10 @@ pub struct Charts {
     latencies: [Latencies; Series::CHARTS.len()],
 }
 
-/// The most recent bars of a series, with `N` values per bar.
+/// The most recent bars of a chart, with `N` values per bar.
 #[derive(Debug, Clone)]
 struct Bars<const N: usize> {
-    /// The index of the newest bar, where bar 0 starts at the Unix epoch.
+    /// The index of the newest bar (time bucket), counted from the Unix epoch.
     number: u32,
     newest: [u32; N],
     /// The older bars of the chart, newest first. Each value is stored as its difference from the
@@ -162,8 +162,8 @@ impl<const N: usize> Bars<N> {
         bars
     }
 
-    /// Returns the chart's bars for the time range of `series` that ends at `now`, oldest first.
-    /// Bars without data are zero.
+    /// Returns the bars of the chart `series`, oldest first and ending at `now`. Bars without data
+    /// are zero.
     fn until(&self, series: Series, now: Wall) -> impl Iterator<Item = [u32; N]> {
         let bars = self.decode();
         series.numbers(now).map(move |number| match self.number.checked_sub(number) {
@@ -185,7 +185,7 @@ fn write_delta(out: &mut Vec<u8>, from: u32, to: u32) {
     out.push(rest as u8);
 }
 
-/// Reads a signed difference, encoded as a zigzag varint, and returns the sum of it and `from`.
+/// Reads a signed difference, encoded as a zigzag varint, and adds it to `from`.
 fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
     let mut delta = 0;
     let mut bits = 0;
@@ -206,8 +206,9 @@ struct Latencies {
     /// The median latency of each completed bar of the chart. The newest bar's median is computed
     /// from `sample` on demand.
     medians: Bars<1>,
-    /// A sample of the newest bar's latencies, taken by keeping one in every `2^halved`. When the
-    /// array fills up, every other entry is discarded and `halved` is incremented.
+    /// A sample of the latencies in the chart's newest bar, which keeps one in every `2^halved`
+    /// values. When the array fills up, every second entry is discarded and `halved` is
+    /// incremented.
     sample: [u16; SAMPLE_MAX],
     len: u8,
     halved: u8,
@@ -225,8 +226,8 @@ impl Latencies {
             self.seen = 0;
         }
         self.seen += 1;
-        // Skip the result if it belongs to a bar of the chart that is already complete. Otherwise,
-        // sample one in every `2^self.halved` results.
+        // Skip the result if it belongs to an earlier bar, whose median is already final.
+        // Otherwise, sample one in every `2^self.halved` results.
         if number < self.medians.number || self.seen % (1 << self.halved) != 0 {
             return;
         }

@@ -27,7 +27,7 @@ pub struct Histogram {
     /// The bucket number of `buckets[0]`.
     first: u16,
     count: u64,
-    /// The exact minimum and maximum. Both are 0 while the histogram is empty.
+    /// The exact minimum in microseconds. Like `max_us`, it is 0 while the histogram is empty.
     min_us: u64,
     max_us: u64,
 }
@@ -181,8 +181,8 @@ impl Ratio {
         self.scaled(1_000_000).map_or(f64::NAN, |part| part as f64 / 1e6)
     }
 
-    /// Returns one minus the ratio, in hundredths of a percent. The result is rounded up, so that a
-    /// small loss is not reported as zero.
+    /// Returns one minus the ratio, in hundredths of a percent, or `None` if the total is zero. The
+    /// result is rounded up, so that a small loss is not reported as zero.
     pub fn missing(self) -> Option<u64> {
         self.hundredths().map(|part| 10_000 - part)
     }

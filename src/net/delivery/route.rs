@@ -1,7 +1,8 @@
-//! Connections from the manager to a receiver or a database, either direct or through a proxy.
+//! Connections from the manager to an alert receiver or a database, either direct or through a
+//! proxy.
 //!
-//! A proxy is used only if the fleet file specifies one. Proxy environment variables only add a
-//! hint to errors, so they can't redirect deliveries that already work.
+//! A proxy is used only if the fleet file specifies one. Proxy environment variables are used only
+//! for hints in error messages, so setting one can't reroute deliveries that already work.
 
 use std::time::Duration;
 

@@ -78,8 +78,8 @@ fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> 
 /// for example while a server restarts behind a proxy.
 fn refusals(format: &PayloadFormat) -> PermanentStatuses {
     match format {
-        // Treat these codes as permanent, because Discord restricts clients that repeat invalid
-        // requests (see "Rate Limits" in its documentation).
+        // Don't retry after these status codes, because Discord restricts clients that repeat
+        // invalid requests (see "Rate Limits" in its documentation).
         PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404, 410] },
         // These codes follow the retry rules in PagerDuty's "Events API v2" documentation.
         PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[410] },

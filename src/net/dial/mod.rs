@@ -54,7 +54,7 @@ pub struct DialResult {
 }
 
 impl DialResult {
-    /// Returns a result for which no connection was attempted.
+    /// Returns a failed result for the case where no connection was attempted.
     fn failed(why: FailureKind, text: String) -> DialResult {
         DialResult {
             outcome: Err(Failure { why, text }),
@@ -122,15 +122,16 @@ impl DialResult {
     }
 }
 
-/// The addresses of a host, split by an [`AddressFilter`].
+/// The addresses of a host that an [`AddressFilter`] allows, and the reasons why it denies the
+/// rest.
 pub(crate) struct FilteredAddresses {
     pub(crate) allowed: Vec<SocketAddr>,
     /// The reason why each excluded address may not be contacted.
     pub(crate) refusals: Vec<String>,
 }
 
-/// Resolves `address` before `deadline`, keeps the IP addresses of `family`, and splits them into
-/// those that the address filter `reach` allows and those that it forbids.
+/// Resolves `address` to IP addresses of `family`, waiting no later than `deadline`. Splits the
+/// addresses into those that `reach` allows and those that it forbids.
 pub(crate) fn resolve_allowed(
     resolver: &Resolver,
     reach: &AddressFilter,
@@ -285,9 +286,9 @@ fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
     }
 }
 
-/// Returns whether this host has no source address for `destination`. The test is to connect a UDP
-/// socket, which makes the kernel pick a source address without sending a packet or using a TCP
-/// port.
+/// Returns whether this host lacks a source address for reaching `destination`. This is tested by
+/// connecting a UDP socket, which makes the kernel pick a source address without sending a packet
+/// or using a TCP port.
 fn lacks_ipv6_source_address(destination: SocketAddr) -> bool {
     let Ok(socket) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) else { return false };
     socket.connect(destination).is_err()

@@ -102,8 +102,8 @@ impl Query {
         let is_error = code != ResponseCode::NOERROR && code != ResponseCode::NXDOMAIN;
         let is_truncated = flags & FLAG_TRUNCATED != 0;
         let matches_question = match read_u16(header, 4) {
-            // Accept an error or a truncated reply that has no question section, because some
-            // servers omit it.
+            // Allow the question section to be missing if the reply is an error or is truncated,
+            // because some servers omit it in those cases.
             0 => is_error || is_truncated,
             1 => self.is_repeated_in(body),
             _ => false,
@@ -128,7 +128,8 @@ impl Query {
         Some(records::answers_for(&name, record_type, &records))
     }
 
-    /// Returns whether `body` begins with this query's question. Names are case-insensitive.
+    /// Returns whether `body` begins with this query's question. Domain names are compared
+    /// case-insensitively.
     fn is_repeated_in(&self, body: &[u8]) -> bool {
         let question = &self.bytes[HEADER_BYTES..];
         let Some(repeated) = body.get(..question.len()) else { return false };

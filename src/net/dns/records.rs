@@ -14,7 +14,7 @@ const POINTERS_MAX: usize = 127;
 const ALIASES_MAX: usize = 16;
 const TTL_BYTES: usize = 4;
 
-/// A record of the Internet class and of a supported type.
+/// A DNS record that has class IN and a supported type.
 pub(super) struct Record {
     owner: String,
     record_type: RecordType,
@@ -112,8 +112,8 @@ impl<'a> Reader<'a> {
             let [len] = cursor.array()?;
             let is_pointer = len & POINTER_MARK == POINTER_MARK;
             let content = cursor.bytes(if is_pointer { 1 } else { len.into() })?;
-            // Advance the reader only up to the first compression pointer, because the next field
-            // starts right after it.
+            // Stop advancing the reader after the first compression pointer. The pointer ends the
+            // name in this record, so the next field starts right after it.
             if pointers == 0 {
                 self.offset = cursor.offset;
             }

@@ -12,7 +12,7 @@ use crate::model::script::preset::{
     mysql_packet, mysql_starttls,
 };
 
-/// Maximum number of bytes kept of a greeting or reply.
+/// Maximum number of bytes to keep from a server's greeting or reply.
 const REPLY_BYTES_MAX: usize = 4096;
 /// Maximum number of bytes kept of a MySQL server's greeting.
 const MYSQL_GREETING_BYTES_MAX: usize = 512;
@@ -20,7 +20,8 @@ const MYSQL_GREETING_BYTES_MAX: usize = 512;
 /// login over TLS needs only three.
 const ANSWERS_MAX: u32 = 6;
 
-/// The header that makes an HTTP server close after its response (RFC 9112, 9.6).
+/// The header that makes an HTTP server close the connection after its response (RFC 9112, section
+/// 9.6).
 const CONNECTION_CLOSE: &[u8] = b"\nConnection: close\r\n";
 /// The start of an SSH server's version line. The leading newline makes it match after any banner
 /// lines that the server sends first.
@@ -43,9 +44,10 @@ pub enum CloseStep {
 /// A line-based protocol in which the server speaks first.
 #[derive(Debug)]
 struct LineProtocol {
-    /// The possible beginnings of the server's first line.
+    /// The prefixes that the server's first line can start with.
     greetings: &'static [&'static str],
-    /// The line that ends a session. It is sent after a complete greeting or reply.
+    /// The line that the client sends to end a session, once the server's greeting or reply is
+    /// complete.
     goodbye: &'static str,
     /// The keyword of the command that ends a session, such as `QUIT`. If the check's script has
     /// already sent this command, it is not sent again.
@@ -71,8 +73,8 @@ const LINE_PROTOCOLS: [LineProtocol; 4] = [
 #[derive(Debug, Default)]
 pub struct GracefulClose {
     protocol: Protocol,
-    /// The start of the server's greeting, or of its reply to the latest request if one has been
-    /// sent.
+    /// The first bytes of the server's reply to the latest request, or of its greeting if no
+    /// request has been sent.
     received: Vec<u8>,
     has_sent: bool,
     /// Whether the server sent a greeting that must be answered before closing.
@@ -118,9 +120,8 @@ impl GracefulClose {
     fn identify(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
         self.protocol = match protocol_of(&self.received) {
-            // If the client has already sent data, the server will take that data as the reply to
-            // its greeting. So skip the protocol-specific shutdown, which would send a second
-            // reply.
+            // If the client has already sent data, the server treats that data as the reply to its
+            // greeting. Skip the protocol-specific shutdown, which would send a second reply.
             Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
             Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
             protocol => protocol,
@@ -189,8 +190,8 @@ impl GracefulClose {
     }
 
     /// Returns why `request` should not be sent, or `None` if it is safe to send. A request is
-    /// unsafe if the server would count it as a connection error from this host, as MySQL does when
-    /// asked for TLS that it doesn't offer.
+    /// unsafe if the server would count it as a connection error against this host. For example, a
+    /// MySQL server without TLS support counts a request for TLS as an error.
     pub fn reason_not_to_send(&self, request: &[u8]) -> Option<&'static str> {
         match &self.protocol {
             Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {

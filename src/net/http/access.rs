@@ -122,8 +122,8 @@ impl Access {
     }
 }
 
-/// Makes the browser prompt for the token or, once it is authenticated, redirects to the status
-/// page.
+/// Handles a login request. Makes the browser prompt for the access token or, if the request is
+/// already authenticated, redirects to the status page.
 pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     match grant {
         Grant::Public => Err(unauthorized(BASIC)),

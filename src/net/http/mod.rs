@@ -1,8 +1,8 @@
 //! A minimal HTTP/1.1 client and server (RFC 9110, RFC 9112).
 //!
-//! Both sides parse headers and bodies with `message`. The client is `exchange`, on which [`post`]
-//! and HTTP checks are built. Every read and write has a deadline and every buffer is bounded,
-//! regardless of what the peer does.
+//! Both use the `message` module to parse headers and bodies. The `exchange` module is the
+//! low-level client, on which [`post`] and HTTP checks are built. Every read and write has a
+//! deadline and every buffer is bounded, regardless of what the peer does.
 
 pub mod access;
 mod client;

@@ -164,9 +164,8 @@ fn explain_spawn_error(error: &io::Error) -> PingError {
             "the ping program was not found; install it (iputils-ping on Debian) or add it to PATH"
                 .to_string()
         }
-        // Suggest `CAP_NET_RAW`, because `ping` often has it as a file capability. Linux then
-        // refuses to start `ping` if the service's or container's bounding set lacks that
-        // capability.
+        // Suggest `CAP_NET_RAW`. `ping` often has this file capability, and Linux refuses to start
+        // it if the capability is missing from the service's or container's bounding set.
         _ => format!(
             "cannot start ping: {cause}; install a ping that this user may run, and allow \
              CAP_NET_RAW in the service or container"

@@ -63,8 +63,8 @@ fn split_sender(line: &str) -> Option<(IpAddr, &str)> {
     Some((parse_address(sender)?, message))
 }
 
-/// Interprets an ICMP message other than an echo reply. Returns `None` if it does not mean that the
-/// request was discarded, as with a redirect.
+/// Interprets an ICMP message other than an echo reply. Returns `None` for a message that doesn't
+/// indicate a discarded request, such as a redirect.
 fn parse_icmp_error(sender: IpAddr, message: &str) -> Option<EchoOutcome> {
     const UNREACHABLE: [&str; 5] = ["unreachable", "prohibited", "filtered", "no route", "unknown"];
 

@@ -7,8 +7,8 @@ use super::output::{self, Output};
 use super::{EchoOutcome, EchoRequest};
 use crate::base::units::Family;
 
-/// The longest timeout that every implementation of `ping` accepts. iputils and BusyBox refuse more
-/// than 2,147 seconds.
+/// The longest timeout to pass to `ping`, chosen so that every implementation accepts it. iputils
+/// and BusyBox refuse more than 2,147 seconds.
 const WAIT_MAX: Duration = Duration::from_secs(2000);
 
 /// The option that limits how long `ping` waits for a reply.

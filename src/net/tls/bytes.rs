@@ -17,7 +17,7 @@ impl<'a> Bytes<'a> {
         Some(digits.iter().fold(0, |number, digit| number << 8 | usize::from(*digit)))
     }
 
-    /// Reads a field that is preceded by its length, which is an integer of `bytes` bytes.
+    /// Reads a length-prefixed field. `bytes` is the size of the length prefix.
     pub fn length_prefixed(&mut self, bytes: usize) -> Option<&'a [u8]> {
         let count = self.number(bytes)?;
         self.take(count)

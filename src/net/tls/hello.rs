@@ -42,7 +42,8 @@ pub enum Offer {
     Full,
 }
 
-/// Cipher suites in order of preference, each with its cipher if this client implements it.
+/// The cipher suites in order of preference, as `(code, name, cipher)`. The cipher is `None` if
+/// this client doesn't implement the suite.
 const CIPHERS: [(u16, &str, Option<Cipher>); 17] = [
     (0x1303, "TLS_CHACHA20_POLY1305_SHA256", Some(Cipher::ChaCha20Poly1305)),
     (0x1301, "TLS_AES_128_GCM_SHA256", Some(Cipher::Aes128Gcm)),
@@ -99,8 +100,8 @@ const GROUPS: [u16; 3] = [X25519 as u16, SECP256R1 as u16, SECP384R1 as u16];
 const UNUSABLE_GROUPS: [u16; 17] =
     [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
 
-/// Signature schemes that use Ed448 or SHA-1, which this client can't verify. That matters only if
-/// it must verify the handshake signature ([`Client::wants_proof`]).
+/// Signature schemes that use Ed448 or SHA-1. This client can't verify them, so it normally offers
+/// them only if it doesn't need to verify the handshake signature ([`Client::wants_proof`]).
 const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
 /// Rarely used signature schemes: DSA, ECDSA on the Brainpool curves, and ML-DSA.
 const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];
@@ -321,8 +322,8 @@ impl<'a> ServerHello<'a> {
         self.version != VERSION_1_3 && mark.is_some_and(|rest| matches!(rest, [0 | 1]))
     }
 
-    /// Returns the selected group and the server's key share, which is empty in a
-    /// HelloRetryRequest.
+    /// Returns the key exchange group that the server selected, and the server's key share. The key
+    /// share is empty in a HelloRetryRequest.
     pub fn share(&self) -> (usize, &[u8]) {
         let mut share = Bytes(self.share);
         (share.number(2).unwrap_or(X25519), share.length_prefixed(2).unwrap_or_default())

@@ -1,12 +1,12 @@
 //! A minimal TLS 1.3 (RFC 8446) and TLS 1.2 client for probes.
 //!
-//! It exchanges data with a server and inspects the server's certificate. With older versions it
-//! only reads the certificate, which they send in plaintext. Section numbers refer to RFC 8446
-//! unless another RFC is named.
+//! The client exchanges data with a server and inspects the server's certificate. With older TLS
+//! versions it only reads the certificate, which is sent in plaintext. Section numbers refer to RFC
+//! 8446 unless another RFC is named.
 //!
 //! The certificate chain is always evaluated, but the server's handshake signature is verified only
-//! if [`Client::wants_proof`] is set. Without it, a man in the middle could impersonate the server,
-//! so the session must not carry secrets.
+//! if [`Client::wants_proof`] is set. Without that check, a man in the middle could impersonate the
+//! server, so the session must not carry secrets.
 //!
 //! An error has the kind `Unsupported` if another client might have succeeded. The server is
 //! untrusted, so the size of everything it sends is limited.

@@ -38,7 +38,7 @@ pub struct RecordLayer {
     pub pending_keys: Option<TrafficKeys>,
     /// Buffered handshake messages, the last of which may be incomplete.
     messages: Vec<u8>,
-    /// The number of bytes received that were not application data.
+    /// The number of bytes received so far, excluding application data.
     overhead: usize,
 }
 

@@ -95,8 +95,8 @@ impl FailedHandshake {
     /// Turns a handshake error into a more specific one, based on how far the handshake got.
     pub fn explain(&self, error: io::Error) -> io::Error {
         let alert = Alert::from_error(&error);
-        // Treat a closed connection like an alert, because some servers, such as those on Windows,
-        // reject a handshake by closing.
+        // Treat a closed connection like a TLS alert. Some servers, such as those on Windows,
+        // reject a handshake by simply closing the connection.
         let is_closed =
             matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
         if alert.is_none() && !is_closed {

@@ -15,7 +15,7 @@ const P256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
 const P384: &[u8] = &[0x2b, 0x81, 4, 0, 0x22];
 const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 
-/// Minimum RSA modulus length that is considered secure.
+/// Minimum length in bytes of an RSA modulus that is considered secure.
 const RSA_BYTES_MIN: usize = 2048 / 8;
 
 /// The supported signature schemes (RFC 8446, section 4.2.3), in order of preference.

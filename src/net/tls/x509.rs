@@ -144,7 +144,7 @@ fn time((kind, digits): (u8, &[u8])) -> Option<Wall> {
     parse_utc(&format!("{year}-{month}-{day}T{hour}:{minute}:{second}Z")).ok()
 }
 
-/// Iterates over a distinguished name's attributes, as an OID and a tagged value.
+/// Iterates over the attributes of a distinguished name, as `(OID, (tag, value))`.
 pub fn attributes(name: &[u8]) -> impl Iterator<Item = (&[u8], (u8, &[u8]))> {
     let attributes = elements(name).flat_map(|(_, set)| elements(set));
     attributes.filter_map(|(_, attribute)| {

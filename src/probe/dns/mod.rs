@@ -24,7 +24,7 @@ struct SentQuery {
 
 /// A complete reply to one of the queries of a probe.
 struct Response {
-    /// The index of the query that this reply answers, among the queries in the order they were
+    /// The index of the query that this reply answers. Queries are numbered in the order they were
     /// sent.
     index: usize,
     reply: Reply,
@@ -162,7 +162,8 @@ fn describe(error: &io::Error) -> String {
     tidy_os_message(&error.to_string())
 }
 
-/// Returns why `message` is not the expected reply, or `None` if it is.
+/// Describes what is wrong with the reply in `message`, or returns `None` if it is the expected
+/// reply.
 fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -> Option<String> {
     let code = reply.code;
     if code != ResponseCode::NOERROR {

@@ -186,8 +186,8 @@ impl Chain<'_> {
         let mut certificate = Vec::new();
         if let Some(mut previous) = result.connection.take() {
             certificate = std::mem::take(&mut previous.connection.certificate);
-            // Close the previous connection first, because a device that serves one client at a
-            // time may be waiting for that.
+            // Close the previous connection first, because some devices serve only one client at a
+            // time.
             previous.connection.graceful_close.abandon();
             previous.close(self.deadline.since(clock::mono()));
         }
@@ -216,8 +216,8 @@ impl Chain<'_> {
             FailureKind::Local if self.is_forbidden(&hop.address) => {
                 self.navigation.stop_at(Obstacle::Forbidden, failure)
             }
-            // The probe's deadline has passed, so the real cause is that earlier requests took too
-            // long. Report a timeout, even if this connection failed with a local or DNS error.
+            // The earlier requests in the redirect chain used up the probe's time. Report a
+            // timeout, even if this connection failed with a local or DNS error.
             _ if now >= self.deadline => {
                 let text = format!("the timeout of {} ran out", format_duration(target.timeout));
                 Err(self.navigation.explain(Failure { why: FailureKind::Timeout, text }))
@@ -249,10 +249,10 @@ impl Chain<'_> {
     /// Ends the probe because the current connection has failed.
     fn fail(&self, failure: Failure) -> Next {
         let failure = with_address(&self.navigation.endpoint(), failure);
-        // If the server that we were redirected to needs an unsupported TLS feature, treat the
-        // redirect as one that can't be followed. This can happen even on an established
-        // connection, because a TLS 1.3 server only reports a missing client certificate after the
-        // client has finished its handshake.
+        // If a redirect leads to a server that needs an unsupported TLS feature, treat it as a
+        // redirect that can't be followed. This can happen even on an established connection,
+        // because a TLS 1.3 server reports a missing client certificate only after the client has
+        // finished its handshake.
         if failure.why == FailureKind::Unsupported && self.navigation.is_redirected() {
             return Next::Finish(self.navigation.stop_at(Obstacle::UnsupportedTls, failure));
         }

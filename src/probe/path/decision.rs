@@ -20,12 +20,12 @@ pub(super) enum Reference {
     Silent,
 }
 
-/// Counts of the distinct addresses or networks that have stopped responding, and of those whose
-/// response is still pending.
+/// Counts how many distinct addresses (or networks) have stopped responding, and how many may still
+/// respond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number of addresses or networks that have stopped responding since the last time that
-    /// any of them responded.
+    /// The number of addresses or networks that have stopped responding since the last response
+    /// from any of them.
     pub silent: usize,
     /// The number of addresses or networks from which a response may still arrive.
     pub awaited: usize,
@@ -36,18 +36,19 @@ pub(super) struct Tally {
 pub(super) struct Evidence {
     /// Whether the probe was sent to a public IP address.
     pub is_public: bool,
-    /// Whether any public address has responded since the unanswered probe started.
+    /// Whether any public IP address has responded since the start of the unanswered probe that is
+    /// being diagnosed.
     pub has_public_answer: bool,
-    /// Whether any host other than the agent's own has responded, which shows that the LAN works.
-    /// The gateway and the ISP's router count too.
+    /// Whether any other machine has responded, including the gateway and the ISP's router. A
+    /// response shows that the LAN works.
     pub has_lan_answer: bool,
     pub gateway: Reference,
-    /// The state of the ISP's router: the first one beyond the gateway that has a public or
-    /// carrier-NAT address.
+    /// The state of the ISP's router, which is the first hop beyond the gateway that has a public
+    /// or carrier-grade NAT address.
     pub outer: Reference,
-    /// Counts of the unresponsive addresses, both private and public. `addresses.silent` is forced
-    /// to zero if none of them is private, because failures of public addresses alone don't show
-    /// that the LAN is down.
+    /// Counts of the unresponsive addresses, both private and public. `addresses.silent` is set to
+    /// zero if all unresponsive addresses are public, because that doesn't show that the LAN is
+    /// down.
     pub addresses: Tally,
     pub public_addresses: Tally,
     /// Counts of the unresponsive public networks, where a network is a /16 for IPv4 and a /32 for

@@ -18,8 +18,8 @@ use crate::model::Mono;
 /// The longest time for which a probe result is held back while its cause is unknown. This is about
 /// twice the time needed to detect an unresponsive router (three missed pings).
 const HOLD_MAX: Duration = Duration::from_secs(60);
-/// Maximum number of probe results that are held back until it is known whether the target or the
-/// agent's network is at fault. At this limit, the decision is made without waiting for more
+/// Maximum number of probe results to hold back while it is unclear whether the target or the
+/// agent's network is at fault. At this limit, the cause is decided without waiting for more
 /// evidence.
 const HELD_MAX: usize = 4096;
 /// After this many consecutive failures have been blamed on a target, its further failures are
@@ -35,12 +35,12 @@ pub(super) struct Held<T> {
     response: Response,
     scope: AddressScope,
     started: Mono,
-    /// The brief network outage during which the probe started, if any. If there were two, this is
-    /// the one that ended last.
+    /// The brief network outage during which the probe started, if any. If several outages qualify,
+    /// this is the one that ended last.
     interruption: Option<Interruption>,
-    /// How many newer results were queued behind this one when an extra probe of the target was
-    /// last requested, or `None` if there has been no such request. Used to request at most one
-    /// extra probe per new result.
+    /// The number of results that were queued after this one when an extra probe was last
+    /// requested, or `None` if none has been requested. This limits extra probes to one per new
+    /// result.
     rechecked_at: Option<usize>,
 }
 
@@ -65,11 +65,11 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the start time of the oldest unanswered probe that is still held back and started
-    /// after `after`.
+    /// Returns the earliest start time, later than `after`, of an unanswered probe whose result is
+    /// being held back until its cause is known.
     ///
-    /// Only addresses in `scope` or a wider scope are considered. For example, `Private` includes
-    /// private and public addresses, but not this host's own.
+    /// Only probes of addresses in `scope` or a wider scope are considered. For example, `Private`
+    /// includes private and public addresses, but not this host's own.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -102,8 +102,9 @@ impl<T> PathMonitor<T> {
         self.newly_held.push(target);
     }
 
-    /// Returns `Some(true)` if the agent's own network caused the probe to fail, `Some(false)` if
-    /// it did not, or `None` if more evidence is needed.
+    /// Decides the cause of a failed probe in the cases where it is obvious. Returns `Some(true)`
+    /// if the agent's own network is to blame, `Some(false)` if it is not, or `None` if more
+    /// evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.response != Response::Unanswered || held.scope == AddressScope::Own {
             return Some(false);
@@ -114,8 +115,8 @@ impl<T> PathMonitor<T> {
         if self.counted(target) >= CONFIRMED_AFTER { Some(false) } else { None }
     }
 
-    /// Returns the number of consecutive unanswered probes that were blamed on the target rather
-    /// than on the agent's network.
+    /// Returns how many consecutive unanswered probes were attributed to `target` rather than to
+    /// the agent's network.
     fn counted(&self, target: usize) -> u32 {
         self.peers.targets[target].as_ref().map_or(0, |peer| peer.counted)
     }
@@ -128,9 +129,9 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Releases each held-back probe result once it is known whether the agent's own network caused
-    /// the failure. For failures that have only just been held back, requests probes of other hosts
-    /// to test the network.
+    /// Releases the buffered probe results for which it is now known whether the agent's own
+    /// network caused the failure. For newly buffered failures, requests probes of other hosts to
+    /// test the network.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {

@@ -35,19 +35,19 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations of the network's state, each of which takes time proportional
 /// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// How often to re-evaluate the agent's network while failed probes are waiting for their cause to
-/// be determined. This is also the minimum interval between the requests that the agent sends to
-/// its managers to test its network.
+/// How often to re-evaluate the agent's network while the cause of some failed probes is still
+/// unknown. This is also the minimum interval between the agent's connectivity test requests to its
+/// managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the agent stops treating unresponsive hosts as a sign of an internet outage, after a
-/// manager has rejected that diagnosis. A manager rejects it if other agents can't reach those
-/// hosts either.
+/// After a manager overrules the agent's diagnosis of an internet outage, how long the agent stops
+/// treating unresponsive hosts as a sign of one. A manager overrules the diagnosis if other agents
+/// can't reach those hosts either.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
 /// report looks back only one hour before its period to find faults that had already begun.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
-/// Number of pings that a router must miss before other hosts ("witnesses") are probed ahead of
-/// schedule to check whether the network is down.
+/// Number of pings that a router must leave unanswered before other hosts are probed ahead of
+/// schedule. Those hosts act as witnesses to whether the network is down.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
 
 /// A failure of the LAN or the internet connection.
@@ -64,7 +64,7 @@ pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub is_guessing: bool,
-    /// Whether the agent is withdrawing its guess that its internet connection is down, because a
+    /// Whether the agent is retracting an internet outage that it had only guessed at, because a
     /// manager has evidence that the connection works.
     pub is_overruled: bool,
 }
@@ -83,7 +83,7 @@ pub(crate) struct PathSummary {
     pub findings: Findings,
     /// Whether the agent has determined the state of its network since it started.
     pub is_known: bool,
-    /// Incremented each time the agent should test its network by contacting its managers.
+    /// A counter that is incremented to make the agent test its network by contacting its managers.
     pub queries: u64,
 }
 
@@ -97,9 +97,9 @@ pub(crate) enum Action<T> {
     /// Probe the target with this index soon, to test the network. A response would show that the
     /// network works.
     ProbeWitness(usize),
-    /// Probe this target again now.
+    /// Probe the target with this index again now.
     Recheck(usize),
-    /// Record that the state of the LAN or the internet connection has changed.
+    /// Tells the caller to record a change in the state of the LAN or the internet connection.
     Report(Findings),
 }
 
@@ -114,8 +114,8 @@ pub(crate) struct Observation {
     pub started: Mono,
 }
 
-/// A period in which the LAN or the internet connection appeared to be down, but which ended before
-/// that could be confirmed.
+/// A suspected outage of the LAN or the internet connection that ended before it could be
+/// confirmed.
 #[derive(Debug, Clone, Copy)]
 struct Interruption {
     fault: Fault,
@@ -126,8 +126,7 @@ struct Interruption {
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// The start time of the latest request that got a response over this network segment (the LAN
-    /// or the internet connection).
+    /// When the most recent request that got a response through this part of the network was sent.
     answered: Option<Mono>,
     fault: Option<Fault>,
     /// A suspected network fault. It is treated as confirmed unless a response arrives first.
@@ -142,8 +141,8 @@ struct Part {
     wants_witnesses: bool,
 }
 
-/// Counts of responding and unresponsive hosts: one set for all hosts, and one for public addresses
-/// only.
+/// Counts of the hosts that have stopped responding or may still respond: one set for all hosts,
+/// and one for public addresses only.
 struct Censuses {
     all: Census,
     public: Census,
@@ -166,9 +165,9 @@ pub(crate) struct PathMonitor<T> {
     held_count: usize,
     /// A counter that is incremented whenever the set of held-back probe results changes.
     pub held_changes: u64,
-    /// The indexes of the targets that have had a probe result held back since the network was last
-    /// evaluated. A result is held back until it is known whether the agent's own network caused
-    /// the failure.
+    /// The indexes of the targets for which a probe result has been buffered since the network was
+    /// last evaluated. A failure is buffered until it is known whether the agent's own network
+    /// caused it.
     newly_held: Vec<usize>,
     /// The index of the target that most recently failed to answer a probe.
     last_failed: usize,
@@ -177,7 +176,7 @@ pub(crate) struct PathMonitor<T> {
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// When the agent may next send a test request to its managers.
+    /// The earliest time at which the agent may next test its connections to the managers.
     query_at: Mono,
     wants_query: bool,
     /// When the network's state should next be evaluated. `evaluate_not_before` may delay this, to
@@ -237,8 +236,8 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Resets the slot at `index` for a new target. Returns any unanswered probes of the previous
-    /// target that were still being held back because their cause was unknown.
+    /// Resets the slot at `index` for a new target. Returns the previous target's unanswered probes
+    /// that were still buffered because the cause of their failure was unknown.
     ///
     /// `is_evidence` is true if probes of the new target can show whether the agent's network is
     /// up. It is false for a loopback address, for example.
@@ -288,9 +287,9 @@ impl<T> PathMonitor<T> {
             return None;
         };
 
-        // Reuse the cached address scope (this host, private or public) only if the probe was
-        // answered. A failure may mean that the address has been removed from this host, which
-        // would change its scope.
+        // Classify the address again (as local, private or public) unless the probe was answered. A
+        // failure may mean that the address is no longer assigned to this host, which would change
+        // its class.
         let address = match peer.address {
             Some(address) if is_unchanged && response == Response::Answered => address,
             _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
@@ -333,9 +332,9 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Retracts an internet outage that was only guessed from unresponsive hosts, and suspends such
-    /// guessing for a while. A manager requests this when other agents can't reach those hosts
-    /// either, which suggests that the hosts themselves are down.
+    /// Retracts an internet outage that was only inferred from unresponsive hosts, and disables
+    /// this inference for a while. A manager requests this when other agents can't reach those
+    /// hosts either, which suggests that the hosts themselves are down.
     pub fn overrule_guess(&mut self, now: Mono) {
         self.overruled_until = now.after(OVERRULED_FOR);
         if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
@@ -441,9 +440,9 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Ends any confirmed or suspected network fault that affects addresses in `scope`, because one
-    /// of those addresses has responded. `sent` is when the request was sent. A fault that began
-    /// after `sent` is kept, because the response doesn't show that it is over.
+    /// Ends any confirmed or suspected network fault in `scope`, after an address in that scope has
+    /// responded to a request sent at `sent`. A fault that began after `sent` is kept, because the
+    /// response doesn't show that the fault is over.
     fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
@@ -552,9 +551,9 @@ impl<T> PathMonitor<T> {
         self.peers.census(scope, Period { answered, recovered: self.recovered(scope), now })
     }
 
-    /// Collects the evidence about the network's health that has arrived since `started`, the time
-    /// at which an unanswered request was sent. `scope` says whether that request's destination is
-    /// on this host, on a private network or on the internet.
+    /// Collects the evidence about the network's health that has arrived since an unanswered
+    /// request was sent at `started`. `scope` says whether the request went to this host, a private
+    /// network or the internet.
     fn evidence(
         &self,
         scope: AddressScope,
@@ -589,9 +588,8 @@ impl<T> PathMonitor<T> {
         if now.since(since) >= PATIENCE { without_awaited_hosts(evidence) } else { evidence }
     }
 
-    /// Checks for a fault in one part of the network: the internet connection if `scope` is public,
-    /// and the LAN otherwise. If the evidence doesn't confirm a fault, records whether one is
-    /// suspected.
+    /// Checks for a fault in the internet connection if `scope` is public, and in the LAN
+    /// otherwise. If the evidence doesn't confirm a fault, records whether a fault is suspected.
     fn judge_part(&mut self, scope: AddressScope, censuses: &Censuses, now: Mono) {
         let census = if scope == AddressScope::Public { &censuses.public } else { &censuses.all };
         self.part_mut(scope).suspected = None;
@@ -645,9 +643,9 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Ping the routers ahead of schedule only if the router on the way to `scope` has no
-        // unanswered pings. Otherwise, extra pings could exceed its rate limit, and three
-        // unanswered pings in a row would look like an outage.
+        // Ping the routers ahead of schedule, unless the router that leads to `scope` has missed a
+        // ping. In that case, extra pings could exceed its rate limit, and three missed pings in a
+        // row would look like an outage.
         let references = &mut self.references;
         let point =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
@@ -676,7 +674,8 @@ fn is_measured(evidence: PathEvidence) -> bool {
     matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider)
 }
 
-/// Returns `evidence` as it would be if none of the outstanding probes got a response.
+/// Returns `evidence` with its counts of pending responses cleared, so that a verdict no longer
+/// waits for those hosts.
 fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence.addresses.awaited = 0;
     evidence.public_addresses.awaited = 0;
@@ -684,9 +683,9 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Predicts a router's state without waiting for further pings. The router is assumed to stay
-/// unresponsive if it missed the latest ping, and to respond otherwise. `Missing` (no known router)
-/// is returned unchanged.
+/// Predicts a router's state without waiting for further pings: `Silent` if it missed the latest
+/// ping, and `Answers` otherwise. `Missing`, which means that no router is known, is returned
+/// unchanged.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {
         Reference::Missing => state,

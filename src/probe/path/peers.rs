@@ -13,9 +13,9 @@ use crate::model::Mono;
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a manager or remote agent is remembered after the last contact with it. The elapsed
-/// time is measured up to the latest response from any public address, not up to the present, so
-/// that contacts don't expire during an internet outage.
+/// How long a manager or remote agent is remembered after the last contact with it. The age of a
+/// contact is measured against the latest response from any public address rather than the current
+/// time, so that contacts don't expire during an internet outage.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
 /// Maximum number of managers and remote agents to track. The limit can be low, because it takes
 /// only a few hosts to distinguish an internet outage from coincidental failures.
@@ -56,8 +56,8 @@ pub(super) struct TargetPeer {
     pub address: Option<Address>,
     /// The outcome of the latest probe, or `None` before the first one.
     pub latest: Option<Response>,
-    /// When the first of the current series of consecutive unanswered probes started. `failed_at`
-    /// is when the latest one started.
+    /// The start time of the first probe in the current streak of unanswered probes. `failed_at` is
+    /// the start time of the latest.
     pub silent_since: Mono,
     pub failed_at: Mono,
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
@@ -69,8 +69,8 @@ pub(super) struct TargetPeer {
 struct ContactPeer {
     address: Address,
     is_manager: bool,
-    /// The time from which this manager or remote agent is considered unresponsive. It may be in
-    /// the future, because each message from the peer pushes it back.
+    /// When this manager or remote agent starts to count as unresponsive. Each message from it
+    /// postpones this time, so it may be in the future.
     silent_since: Mono,
     active_at: Mono,
 }
@@ -78,7 +78,7 @@ struct ContactPeer {
 /// The time period over which a [`Census`] counts responding and unresponsive hosts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
-    /// When the most recent successful request to any of these hosts was sent.
+    /// The send time of the most recent request that any of the counted hosts answered.
     pub answered: Option<Mono>,
     /// When the LAN or the internet connection last recovered. Failures before this time are
     /// outdated.
@@ -86,16 +86,16 @@ pub(super) struct Period {
     pub now: Mono,
 }
 
-/// Counts of responding and unresponsive hosts. A census of the LAN covers both private and public
-/// addresses, because both are reached through the LAN. A census of the internet connection covers
-/// only public addresses.
+/// Counts of the hosts that have stopped responding or may still respond.
+///
+/// A census of the LAN covers both private and public addresses, because both are reached through
+/// the LAN. A census of the internet connection covers only public addresses.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// When probes began to fail, looking back only as far as the last response from any host.
-    /// Unlike `first_silent`, this also considers hosts that were already unresponsive before that
-    /// response.
+    /// When the first failure began, clamped to the time of the last response from any host. Unlike
+    /// `first_silent`, this includes hosts that were already unresponsive before that response.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -103,7 +103,8 @@ pub(super) struct Census {
     pub widespread_at: Option<Mono>,
 }
 
-/// All hosts that an agent communicates with: its targets, managers and remote agents.
+/// All hosts that an agent communicates with: its targets, its managers and, for the manager's
+/// built-in agent, the remote agents.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     /// The targets by their index in the schedule. An entry is `None` if the target's results
@@ -180,8 +181,9 @@ impl Peers {
         private.0.len() >= WIDESPREAD_MIN
     }
 
-    /// Returns whether any host in `scope`, or in a more distant scope, failed to respond when it
-    /// was last contacted. For example, the internet is a more distant scope than the LAN.
+    /// Returns whether any host in `scope` or a more distant scope is unresponsive. For example,
+    /// the internet is more distant than the LAN. A target counts as unresponsive unless its latest
+    /// probe was answered, so this includes targets that have not been probed yet.
     pub fn has_unresponsive(&self, scope: AddressScope, now: Mono) -> bool {
         let has_target = self.targets.iter().flatten().any(|target| {
             target.latest != Some(Response::Answered)
@@ -226,22 +228,22 @@ impl Peers {
 
         let mut census = count.finish();
         if !has_silent_target {
-            // Infer a network outage only if an unresponsive target has exactly this address scope.
-            // Other unresponsive hosts are not enough evidence: a manager or agent may have been
-            // stopped on purpose, and a target in a more distant scope, such as the internet, can
-            // be unreachable while the LAN still works.
+            // No target in exactly this address scope is unresponsive, so reset the counts to avoid
+            // inferring a network outage. Other unresponsive hosts are not enough evidence: a
+            // manager or agent may have been stopped on purpose, and a target in a more distant
+            // scope, such as the internet, can be unreachable while the LAN still works.
             census.addresses.silent = 0;
             census.networks.silent = 0;
         }
         census
     }
 
-    /// Chooses *witnesses*, which are targets to probe in order to test whether the agent's own
-    /// network works. Returns their indices.
+    /// Chooses the targets to probe in order to test whether the agent's own network works. Returns
+    /// their indices.
     ///
     /// A target qualifies if its address scope is `scope` or wider (public is wider than private).
     /// The search starts at index `start`. It avoids networks in which a target has failed to
-    /// respond since `recovered`, the time at which the last network outage ended.
+    /// respond since the last network outage ended, at time `recovered`.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -293,8 +295,8 @@ struct Count {
 }
 
 impl Count {
-    /// Adds an unresponsive host. Returns `true` if no other host has responded since this one
-    /// stopped responding.
+    /// Adds a host that has been unresponsive since `silent_since`. Returns `true` if no other host
+    /// has responded since that time.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);

@@ -21,8 +21,8 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
-/// A router is no longer used to test the network once it has missed this many consecutive pings
-/// while still forwarding traffic. Otherwise, its missed pings would cause a target's next real
+/// If a router misses this many consecutive pings while still forwarding traffic, it is no longer
+/// used to test the network. Without this limit, the missed pings would cause a target's next real
 /// outage to be blamed on the network.
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL to try when searching for the ISP's first router.
@@ -32,9 +32,8 @@ const TTL_MAX: u64 = 8;
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
-/// The position of the ISP's router on the route to the internet, and whether the gateway can be
-/// pinged. This is saved so that an agent that restarts during an outage can still ping both
-/// routers.
+/// The number of hops to the ISP's router, and whether the gateway replies to pings. This is saved
+/// so that an agent that restarts during an outage can still ping both routers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Route {
     pub outer_ttl: u64,
@@ -87,9 +86,9 @@ pub(super) struct Point {
     /// The number of consecutive unanswered pings. `first_miss` is when the first of them was sent.
     pub misses: u32,
     pub first_miss: Mono,
-    /// Missed pings that were sent before this time are ignored.
+    /// An unanswered ping is ignored if it was sent before this time.
     counts_from: Mono,
-    /// When the most recent packet that is known to have passed through this router was sent.
+    /// The send time of the latest packet that is known to have passed through this router.
     passed: Option<Mono>,
     contradictions: u32,
     is_in_flight: bool,
@@ -170,11 +169,11 @@ pub(super) struct ReferencePoints {
     /// The earliest time at which another round of pings may be sent ahead of schedule.
     early_round_at: Mono,
     search: Option<Search>,
-    /// The earliest time for the next search for the ISP's router, or `None` if no search is
-    /// needed. Once this time has passed, a response from a public address triggers the search.
+    /// The earliest time at which to search for the ISP's router again, or `None` if no search is
+    /// needed. After this time, the next response from a public address triggers the search.
     search_at: Option<Mono>,
     search_delay: Duration,
-    /// If the last search for the ISP's router failed, the address that was pinged in that search.
+    /// The address that was pinged in the last search for the ISP's router, if that search failed.
     failed_destination: Option<IpAddr>,
 }
 
@@ -247,9 +246,8 @@ impl ReferencePoints {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // The last search for the ISP's router used this address as its ping destination and
-            // failed, perhaps because the address is on the local network. Delay the next search
-            // with this address, so that other addresses are tried first.
+            // The last search for the ISP's router failed with this destination, perhaps because it
+            // is on the local network. Delay the retry, so that other destinations are tried first.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due
@@ -261,8 +259,8 @@ impl ReferencePoints {
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Cancels the search for the ISP's first router if `is_peer` returns `false` for the address
-    /// being traced, meaning that no target or manager has that address any more.
+    /// Cancels the search for the ISP's first router if the address being traced no longer belongs
+    /// to a target or manager, as determined by `is_peer`.
     pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
         self.search.take_if(|search| !is_peer(search.destination));
     }
@@ -385,8 +383,8 @@ impl ReferencePoints {
         self.outer.record_reply(router, ping.sent);
         self.gateway.record_passage(ping.sent);
         if !is_provider_address(router) {
-            // The router at this hop count now has a private address, so the ISP's first router
-            // must be farther away. Schedule a new search for the ISP's router.
+            // Schedule a new search for the ISP's first router. The router at this hop now has a
+            // private address, so the ISP's router must be farther away.
             self.search_at.get_or_insert(Mono(0));
         }
         true

@@ -5,8 +5,7 @@ use std::time::Duration;
 use super::Schedule;
 use crate::model::Mono;
 
-/// The maximum delay before probing a witness: a target whose response would show that the agent's
-/// network works.
+/// The maximum delay before an extra probe that tests whether the agent's own network works.
 pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
 /// Minimum time between witness probes, which are extra probes that test whether the agent's own
 /// network works. The limit is the same no matter how many targets are unresponsive.

@@ -32,7 +32,7 @@ use rate_limit::{PortLoad, Ports};
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
 /// The minimum period over which the first probes of new targets are spread. The period is normally
-/// [`FIRST_APART`] times the number of new targets.
+/// [`FIRST_APART`] multiplied by the number of new targets.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
 /// How late a scheduled probe may start. A probe is skipped if it is late by more than this, or by
@@ -44,8 +44,9 @@ pub const LATE_MAX: Duration = Duration::from_secs(1);
 const AHEAD_MAX: Duration = Duration::from_millis(50);
 const AHEAD_DIVISOR: u32 = 200;
 
-/// The assumed duration of a recheck (an extra probe that confirms a change). The estimate is
-/// lowered if the target's timeout is shorter, and raised if its last probe took longer.
+/// How long an extra probe that confirms a state change is assumed to take. If the target's last
+/// probe took longer, that duration is used instead. Either way, the estimate is capped at the
+/// target's timeout.
 const RECHECK_TAKES: Duration = Duration::from_secs(3);
 
 /// A probe that is due.
@@ -85,7 +86,7 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether this target has reserved the time in `due` for its next connection.
+    /// Whether `due` is a time slot that this target has reserved for its next connection.
     ///
     /// If a port keeps refusing connections, the targets that share it take turns to connect. This
     /// lowers the connection rate, so that a possible firewall ban can expire.
@@ -104,8 +105,8 @@ pub struct Schedule {
     /// The due times of probes, each with the index of its target's slot. An entry is obsolete if
     /// its time no longer matches the slot's `due`.
     due: BinaryHeap<Reverse<(Mono, usize)>>,
-    /// When a target stops responding, other targets are probed early to test the agent's network.
-    /// This is the earliest time at which the next such probe may start.
+    /// The earliest time for the next unscheduled probe that tests the agent's network. Such probes
+    /// are sent to other targets when one target stops responding.
     others_at: Mono,
 
     ports: Ports,
@@ -207,8 +208,7 @@ impl Schedule {
         self.due.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Returns the time at which the next probe is due, if that is close enough to `now` for the
-    /// probe to start early.
+    /// Returns when the next probe is due, if it is due soon enough to be started early at `now`.
     ///
     /// Heartbeats never start early, because their probes test whether a deadline has passed.
     pub(crate) fn imminent_at(&self, now: Mono) -> Option<Mono> {
@@ -440,9 +440,8 @@ impl Slot {
         if self.is_backing_off {
             return 0;
         }
-        // Subtract the connections needed for rechecks (extra probes that confirm a state change)
-        // from the port's budget. Rechecks take priority because they are more informative than
-        // retries.
+        // Reserve part of the port's connection budget for rechecks, which confirm a state change.
+        // They take priority because they are more informative than retries.
         let budget = ports.budget(port, now).saturating_sub(self.target.recheck.times as usize);
         budget.min(self.target.retries as usize) as u32
     }

@@ -29,12 +29,12 @@ pub(super) const WINDOW: Duration = Duration::from_secs(31);
 /// The time between connections while waiting for a firewall ban to expire. It is just over half of
 /// the firewall's counting window, so that no window contains more than two connections.
 pub(super) const BACKOFF: Duration = Duration::from_secs(16);
-/// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
-/// at full speed.
+/// Minimum number of consecutive failures before probing backs off. This lets an outage be
+/// confirmed at the normal probe rate.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a port must keep failing before probing backs off, if the port is probed more often
-/// than a firewall's rate limit would allow. Users choose such a short interval to measure brief
-/// outages precisely, so backing off too soon would defeat its purpose.
+/// How long a port must keep failing before probing backs off. This applies only to ports that are
+/// probed more often than a firewall's rate limit would allow. Users choose such a short interval
+/// to measure brief outages precisely, so backing off too soon would defeat its purpose.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
 /// How long a port is probed at a reduced rate after its rate limit is first detected. This period
 /// doubles each time the limit is detected again.
@@ -44,7 +44,7 @@ const PACED_MAX: Duration = Duration::from_secs(86_400);
 /// How a port responded to a probe's attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectOutcome {
-    /// The port accepted the connection, or was closed as the check expects.
+    /// The port accepted the connection, or it is closed and the check expects it to be closed.
     Accepted,
     Refused,
     Failed,
@@ -101,8 +101,8 @@ impl RecentConnections {
         self.0.len() - self.0.partition_point(|at| now.since(*at) >= WINDOW)
     }
 
-    /// Returns when the rate limit next allows a connection, or `None` if the limit has not been
-    /// reached.
+    /// Returns when the rate limit next allows a connection, or `None` if too few connections have
+    /// been made to reach the limit.
     fn has_capacity_at(&self) -> Option<Mono> {
         let blocking = self.0.len().checked_sub(CONNECTIONS_MAX)?;
         Some(self.0[blocking].after(WINDOW))
@@ -122,8 +122,8 @@ struct Port {
     /// The number of consecutive failures since `failing_since`.
     failures: u32,
     failing_since: Mono,
-    /// Whether the current failures began just as the number of connections reached the firewall's
-    /// presumed limit.
+    /// Whether the current failures look like rate limiting, because they began just as the number
+    /// of connections reached the firewall's presumed limit.
     seems_limited: bool,
     /// Whether the port has accepted more connections than the presumed rate limit allows, which
     /// shows that it has no such limit.
@@ -145,7 +145,8 @@ impl Ports {
         self.0.retain(|id, _| is_used(*id));
     }
 
-    /// Returns how many connections the port can take now in addition to its regular probes.
+    /// Returns how many connections, besides the regular probes, can be made to the port now
+    /// without exceeding its rate limit.
     pub fn budget(&self, load: PortLoad, now: Mono) -> usize {
         let extra = match self.0.get(&load.id) {
             Some(port) if port.is_unlimited => return usize::MAX,
@@ -205,12 +206,12 @@ impl Ports {
         turn
     }
 
-    /// If the port has just started accepting connections again, returns the earliest time for the
-    /// next connection.
+    /// Returns the earliest time for the next connection to a port that has just started accepting
+    /// connections again, or `None` if there is no need to wait.
     ///
     /// Connections that were refused during a firewall's ban still count towards its rate limit, so
     /// returning to full speed immediately could trigger another ban. The wait never exceeds the
-    /// interval between connections during backoff.
+    /// backoff interval.
     pub fn recovering_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
         let port = self.0.get(&load.id)?;
         if load.is_fast() || port.is_unlimited || port.failures > 0 {
@@ -261,11 +262,11 @@ impl Ports {
         true
     }
 
-    /// Records a connection attempt that was not refused. This is for ports whose regular probes
-    /// are too infrequent to trigger a firewall's rate limit.
+    /// Records a connection attempt that was not refused, on a port whose regular probes are too
+    /// infrequent to trigger a firewall's rate limit.
     ///
-    /// Such a port is tracked only while a recent refusal, retry or extra probe still counts
-    /// towards that limit. Otherwise, its entry is removed.
+    /// The port's entry is removed unless a recent refusal, retry or extra probe still counts
+    /// towards that limit.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;

@@ -19,8 +19,7 @@ pub struct InteractiveConnection {
     pub connection: Connection,
     /// The server's address and the connect time; `None` for a Unix socket.
     pub peer: Option<(SocketAddr, Duration)>,
-    /// An address of the server that was tried before the one in `peer`, but did not respond in
-    /// time.
+    /// A server address that was tried before `peer`, but did not respond in time.
     pub slow: Option<SocketAddr>,
     /// Waiting time to exclude from the response time, such as a configured delay or the wait for
     /// an unresponsive address.

@@ -1,9 +1,10 @@
 //! Remembers the targets whose servers accept none of the ciphers that this client implements.
 //!
-//! Their certificates can only be read by also offering unimplemented ciphers ([`Offer::Full`]).
-//! For a remembered target, the first handshake already does so. This saves one rejected handshake
-//! per probe, which the server would log and a firewall would count. A target is forgotten as soon
-//! as a probe fails, so this shortcut can't keep it from recovering.
+//! To read such a server's certificate, the client must also offer ciphers that it doesn't
+//! implement ([`Offer::Full`]). For a remembered target, it offers them in the first handshake.
+//! This saves one rejected handshake per probe, which the server would log and a firewall would
+//! count. A target is forgotten as soon as a probe fails, so that this shortcut can't prevent its
+//! recovery.
 
 use std::sync::Mutex;
 
@@ -26,7 +27,8 @@ pub(crate) fn first_offer(target: &Target) -> Offer {
     }
 }
 
-/// Makes later probes of `target` offer all cipher suites in their first TLS handshake.
+/// Remembers that `target` needs the full list of cipher suites, so that later probes offer that
+/// list in their first TLS handshake.
 pub(crate) fn remember(target: &Target) {
     let mut targets = lock(&TARGETS);
     if targets.len() == TARGETS_MAX {

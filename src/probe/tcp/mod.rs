@@ -58,12 +58,12 @@ pub(super) fn finish(
     sample
 }
 
-/// Probes a TCP target, with up to `retries` extra attempts. Only addresses that the filter `reach`
-/// allows are contacted.
+/// Probes a TCP target, with up to `retries` extra attempts. Only addresses allowed by `reach` are
+/// contacted.
 ///
-/// `due` is the scheduled start, from which lateness is measured. If the host name resolves to a
-/// different address by the end of the probe, the result is discarded and the new address is probed
-/// instead. The caller must close the returned connection gracefully.
+/// `due` is the scheduled start time, which is used to measure how late the probe started. If the
+/// host name resolves to a different address by the end of the probe, the result is discarded and
+/// the new address is probed instead. The caller must close the returned connection gracefully.
 ///
 /// # Errors
 ///

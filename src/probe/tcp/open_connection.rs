@@ -22,8 +22,8 @@ pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing a connection. It is long because closing may wait for the server's
 /// greeting, which some servers send only after a reverse DNS lookup of the client.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum number of connections that may be closing in the background. The next constant is the
-/// limit per server. Connections beyond either limit are dropped after [`CLOSE_WAIT`].
+/// Maximum number of connections that may be closing in the background. Connections beyond this
+/// limit or `BACKGROUND_PER_SERVER_MAX` are dropped after [`CLOSE_WAIT`].
 const BACKGROUND_MAX: usize = 256;
 const BACKGROUND_PER_SERVER_MAX: usize = 32;
 /// How long to wait for a greeting from a server that is not known to send one. Twice the connect
@@ -130,7 +130,7 @@ impl OpenConnection {
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
         // Reserve half of the background threads for connections that still have to send a quit
-        // command, so that other connections can't use up all of the threads.
+        // command. Other connections are limited to the remaining half.
         let may_send =
             self.stage == CloseStage::Goodbye && self.connection.graceful_close.may_send();
         let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };
@@ -152,7 +152,8 @@ impl OpenConnection {
         }
     }
 
-    /// Continues closing until the stage `last` is complete. Returns `false` if `deadline` comes first.
+    /// Continues closing the connection until the stage `last` is complete. Returns `false` if
+    /// `deadline` passes first.
     fn advance(&mut self, deadline: Mono, last: CloseStage) -> bool {
         while self.stage <= last {
             match self.step(deadline) {

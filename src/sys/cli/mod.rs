@@ -25,11 +25,14 @@ const FOUND_LEN_MAX: usize = 60;
 const HELP: &str = "--help  print this text (also -h)";
 const VERSION: &str = "--version  print the version (also -V)";
 
-/// An option, parsed from its line in the help text.
+/// A command-line option, parsed from its line in the help text.
 ///
-/// The line is the option's only definition, for example `--listen ADDR  where to listen; may be
-/// repeated (default: 127.0.0.1:1)`. Two spaces separate the name and value placeholder from the
-/// description.
+/// That line is the option's only definition. Two spaces separate the name and value placeholder
+/// from the description:
+///
+/// ```text
+/// --listen ADDR  where to listen; may be repeated (default: 127.0.0.1:1)
+/// ```
 #[derive(Debug, Clone, Copy)]
 pub struct Opt {
     /// The option's name, including the leading dashes.

@@ -278,8 +278,8 @@ fn temp_path_for(path: &Path) -> io::Result<PathBuf> {
     Ok(path.with_file_name(temp))
 }
 
-/// Removes the temporary files of interrupted replacements, ignoring errors. No other process may
-/// be writing to the directory.
+/// Removes temporary files left behind by interrupted file replacements, ignoring errors. The
+/// caller must ensure that no other process is writing to `dir`.
 pub fn remove_leftovers(dir: &Path) {
     for name in list_dir(dir).unwrap_or_default() {
         if name.starts_with('.') && name.ends_with(".tmp") {

@@ -77,8 +77,8 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
     std::process::exit(1);
 }
 
-/// Fails if `dir` holds an ID other than `id`. This can happen when the disk with the data
-/// directory is unmounted, and another data directory beneath the mount point becomes visible.
+/// Fails if the ID stored in the data directory `dir` differs from `id`. This can happen when the
+/// directory's disk is unmounted, revealing another data directory beneath the mount point.
 pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
     match read_id(dir) {
         Some(found) if found != id => Err(Error::new(format!(
@@ -101,8 +101,8 @@ fn restart(dir: &Path) -> Error {
     use std::os::unix::process::CommandExt;
     let executable = std::env::current_exe().unwrap_or_else(|_| "/proc/self/exe".into());
     let mut args: Vec<OsString> = std::env::args_os().skip(1).collect();
-    // If the agent was started with `join`, restart it without that command, because the invitation
-    // to join a manager can be used only once.
+    // If the agent was started with the `join` command, drop that command on restart, because an
+    // invitation can be used only once.
     if args.first().is_some_and(|first| first == "join") {
         args = vec!["--data".into(), dir.into()];
     }

@@ -12,9 +12,8 @@ use super::{
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 
-/// The base size of a spare file, which is preallocated so that a value can still be saved when the
-/// disk is full. The file's full size is this many bytes plus twice the length of the serialized
-/// value.
+/// Base size of the spare file, which is preallocated so that a value can still be saved when the
+/// disk is full. Twice the length of the serialized value is added to this size.
 const SPARE_BYTES_MIN: usize = 16 * 1024;
 
 /// Saves a value as JSON, falling back to a preallocated spare file if the disk is full. Returns
@@ -29,8 +28,8 @@ pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
         return Err(error);
     }
 
-    // Make sure that the preallocated spare file is large enough. Also clear its first line, so
-    // that the next load uses the main file.
+    // Make sure that the spare file, which is used when the disk is full, is large enough. Also
+    // clear its first line, so that the next load reads the main file instead.
     if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
         let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
         let _ = replace(&spare, filler.as_bytes());

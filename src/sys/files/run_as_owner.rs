@@ -27,8 +27,8 @@ pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// A hidden first argument that tells a child process to exit when its parent does. A process
-/// running as root passes it when it re-runs a command as the user who owns the files.
+/// A hidden first argument that tells a child process to exit when its parent does. It is passed
+/// when root re-runs a command as the user who owns the files.
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;
@@ -106,7 +106,7 @@ pub struct Owner {
     pub uid: u32,
     #[cfg(unix)]
     gid: u32,
-    /// The leading part of the path, up to and including the directory that this user controls.
+    /// The prefix of the path that ends at the directory controlled by this user.
     dir: PathBuf,
     /// The remainder of the path, relative to `dir`.
     pub rest: PathBuf,
@@ -365,9 +365,9 @@ mod unix {
     /// Finds a non-root user who can replace `entry` in `dir`. Returns the directory that the user
     /// controls, and metadata that identifies the user.
     ///
-    /// The user is the owner of the nearest directory, from `dir` upwards, that root does not own.
-    /// If root owns them all but `dir` is shared, like `/tmp`, the user is the owner of `entry`
-    /// itself.
+    /// This searches from `dir` upwards for a directory that is not owned by root, and picks its
+    /// owner. If root owns them all but `dir` is shared, like `/tmp`, it picks the owner of `entry`
+    /// instead.
     fn find_controlling_user(dir: &Path, entry: &OsString) -> Option<(PathBuf, Metadata)> {
         for ancestor in dir.ancestors() {
             match fs::metadata(ancestor) {

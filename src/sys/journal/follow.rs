@@ -25,9 +25,9 @@ impl Follower {
         Follower { epoch, next, open: None }
     }
 
-    /// Appends about `bytes` bytes of complete lines to `out`, stopping after sequence number
-    /// `until` or at the end of the journal. Missing and corrupt records are replaced by gap
-    /// records with the timestamp `now`.
+    /// Appends complete lines to `out` until about `bytes` bytes have been added. Stops early after
+    /// sequence number `until` or at the end of the journal. Missing and corrupt records are
+    /// replaced by gap records with the timestamp `now`.
     pub fn read(
         &mut self,
         index: &Mutex<Index>,
@@ -64,9 +64,9 @@ impl Follower {
                 Ok(Item::End) => {
                     let mut lock = index.lock().expect("journal index lock poisoned");
                     if *from == self.next {
-                        // The segment file ended before the record that it was opened to read, so
-                        // it may have been truncated. Update the segment's last sequence number in
-                        // the index.
+                        // The segment file ended before the first record that we expected to read,
+                        // so it may have been truncated. Correct the segment's last sequence number
+                        // in the index.
                         lock.shorten(path, self.next - 1);
                     }
                     // Reopen if the index lists more records, either in another segment file or in

@@ -46,9 +46,9 @@ impl Segment {
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // Compaction may have added gap and summary records to this segment, and no
-                    // peer knows their checksums. Use `checksum_of`, which returns `None` for those
-                    // records.
+                    // Compaction may have added gap and summary records to this segment. They were
+                    // created locally, so a peer has nothing to compare their checksums with.
+                    // `checksum_of` returns `None` for them.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -80,7 +80,7 @@ impl EpochIndex {
         self.segments.iter().map(|s| s.last).max().unwrap_or(0)
     }
 
-    /// Returns the header for the next segment file of this agent run (epoch).
+    /// Returns the header for the next segment file of this run of the agent.
     pub fn tail(&self, agent: Id) -> SegmentHeader {
         let base = SegmentHeader::new(agent, self.epoch, self.order);
         SegmentHeader { last: self.last(), totals: self.totals, ..base }
@@ -120,7 +120,7 @@ impl InFlight {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SyncTrust {
     Whole,
-    /// An earlier fsync failed, so a later one may report success although data was lost.
+    /// An earlier fsync failed, so a later fsync may report success even though data was lost.
     Lost,
 }
 
@@ -135,8 +135,8 @@ const BLOCK_BYTES: u64 = 4096;
 pub enum Depth {
     /// Read every line of every segment, which detects corruption anywhere.
     Everything,
-    /// Read the header of every segment, but read records only from the newest segment of each
-    /// agent run (epoch).
+    /// Read the header of every segment, but read records only from the newest segment of each run
+    /// of the agent.
     Tails,
 }
 
@@ -327,8 +327,8 @@ impl Index {
     /// ends. A reader may switch segments at these points, so compaction must not merge records
     /// across them.
     ///
-    /// Compaction already treats the ends of an `InFlight` range as barriers, so each point is
-    /// returned as an empty range of that type.
+    /// Each point is returned as an empty `InFlight` range, because compaction never merges records
+    /// across the ends of such a range.
     pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
@@ -349,9 +349,9 @@ impl Index {
         Ok(())
     }
 
-    /// Updates the index after the segment `next` was merged into the file `first`, which is now
-    /// `bytes` long, and deletes the file of `next`. Returns `false` if `first` was deleted in the
-    /// meantime.
+    /// Updates the index after the segment `next` was merged into the file `first`, and deletes
+    /// `next`'s file. `bytes` is the new size of `first`. Returns `false` if `first` was deleted in
+    /// the meantime.
     pub fn record_merge(&mut self, first: &Path, next: &Segment, bytes: usize) -> Result<bool> {
         let Some(joined) = self.segment_at(first) else {
             return remove(first).map(|()| false);
@@ -396,9 +396,8 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
     Ok(names)
 }
 
-/// Reads a segment's metadata, or returns `None` if nothing in the segment is readable. If the
-/// caller passes the segment's last sequence number as `until`, the records are not scanned to find
-/// it.
+/// Reads a segment's metadata, or returns `None` if nothing in the segment is readable. `until` is
+/// the segment's last sequence number, if known. Passing it avoids a scan of the records.
 fn read_segment(
     path: &Path,
     from_name: SegmentHeader,

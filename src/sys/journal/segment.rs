@@ -51,8 +51,8 @@ impl std::ops::AddAssign for Totals {
     }
 }
 
-/// The header line of a segment file. It identifies the agent's run (epoch), and holds the number
-/// of records in that run before this segment.
+/// The header line of a segment file. It identifies the agent run (epoch), and says how many of
+/// that run's records precede this segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SegmentHeader {
     pub agent: Id,
@@ -62,7 +62,7 @@ pub struct SegmentHeader {
     /// The sequence number of the last record before this segment.
     pub last: u64,
     /// The numbers of stored, summarised and dropped records that precede this segment in the same
-    /// run of the agent (epoch).
+    /// run of the agent.
     pub totals: Totals,
     /// Whether the segment has been compacted, or was found not to be worth compacting.
     pub thinned: bool,

@@ -20,8 +20,8 @@ pub struct DamagedLines {
     pub lines: u64,
 }
 
-/// The result of reading all records of an agent run (epoch): where they end, and any problems that
-/// were found.
+/// The result of reading all records from one run of an agent: where they end, and any problems
+/// that were found.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Walked {
     /// One past the last sequence number.

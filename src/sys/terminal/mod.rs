@@ -30,9 +30,9 @@ pub(crate) fn can_draw() -> bool {
     if !io::stdout().is_terminal() || term.as_ref().is_some_and(|term| term == "dumb") {
         return false;
     }
-    // On Windows, look for an environment variable set by Windows Terminal, an editor or ssh. The
-    // classic console sets none of them, and only interprets escape sequences after a system call
-    // enables them.
+    // On Windows, assume that escape sequences work only if Windows Terminal, an editor or ssh has
+    // set one of these environment variables. The classic console sets none of them, and needs a
+    // system call to enable escape sequences.
     let is_set = |name| env::var_os(name).is_some();
     !cfg!(windows) || ["WT_SESSION", "TERM_PROGRAM", "TERM"].into_iter().any(is_set)
 }

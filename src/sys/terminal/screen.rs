@@ -14,8 +14,8 @@ use std::io::{self, Write};
 /// the cursor again, two columns past the end of the frame, where typed input appears.
 const HIDE: &str = "\x1b[?25l";
 const SHOW: &str = "\x1b[2C\x1b[?25h";
-/// The escape sequences sent before and after a partial redraw. They preserve the cursor position,
-/// so that the user can keep typing.
+/// `SAVE` is sent before a partial redraw, and `RESTORE` after it. Together they preserve the
+/// cursor position, so that the user can keep typing.
 const SAVE: &str = "\x1b[?25l\x1b7";
 const RESTORE: &str = "\x1b8\x1b[?25h";
 /// Moves the cursor to the bottom line and clears it.
@@ -31,7 +31,8 @@ pub struct Screen<W: Write> {
 }
 
 impl<W: Write> Screen<W> {
-    /// Scrolls the current contents of a terminal with `rows` lines out of view.
+    /// Prepares the terminal for drawing by scrolling its current contents out of view. `rows` is
+    /// the terminal's height.
     pub fn enter(out: W, rows: usize) -> io::Result<Screen<W>> {
         let mut screen = Screen { out, shown: Vec::new() };
         screen.write(&"\n".repeat(rows))?;

@@ -53,7 +53,7 @@ pub struct Sender {
     follower: Option<Follower>,
     /// The agent run (epoch) to which the most recently sent records belong.
     sent_epoch: Option<Epoch>,
-    /// The epochs that have been reported to the manager in a keepalive.
+    /// The agent runs (epochs) that have been reported to the manager in a keepalive.
     announced: HashSet<Epoch>,
     /// Whether there is a backlog of unsent records.
     catching_up: bool,
@@ -112,8 +112,9 @@ impl Sender {
 
         if lock(&self.session.shared).resumed && !self.has_resumed {
             self.has_resumed = true;
-            // Reset the queue so that every target's state is sent again. The manager's `resume`
-            // message may have caused the current records to be given a new epoch ID.
+            // Reset the queue so that every target's state is sent again, because handling the
+            // manager's `resume` message may have moved the current records to a new epoch (run
+            // ID).
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
@@ -170,8 +171,8 @@ impl Sender {
         }
     }
 
-    /// Returns whether the sending of records has fallen behind, in which case the targets' latest
-    /// states must be sent separately.
+    /// Returns whether new records are delayed by a backlog or a failing disk. If so, the targets'
+    /// latest states must be sent separately.
     fn is_behind(&self) -> bool {
         self.catching_up || self.reported_trouble
     }
@@ -200,8 +201,8 @@ impl Sender {
         }
 
         let has_pending_states = self.states.has_pending();
-        // Give pending target states priority over records, until more than half of the send window
-        // has been used since the last record. The manager acknowledges only records, so sending
+        // Send pending target states before records, unless more than half of the send window has
+        // been used since the last record. The manager acknowledges only records, so sending
         // nothing but states would fill the window and stall the link.
         if !has_pending_states || unmarked > window / 2 {
             let records = self.push_records(window, out);
@@ -236,9 +237,9 @@ impl Sender {
     fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
-        // Don't send the current run's records until the manager has reported which records it has
-        // from each earlier run. Managers store runs in order of arrival, so the earlier runs must
-        // go first.
+        // Hold back the current run's records until the manager has reported which records it
+        // already has from each earlier run. Managers store runs in order of arrival, so the
+        // earlier runs must be sent first.
         let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {

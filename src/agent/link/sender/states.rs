@@ -26,13 +26,13 @@ pub(super) struct StateQueue {
     urgent: VecDeque<Name>,
     /// The targets whose states have yet to be sent in the current pass over all targets.
     round: VecDeque<Name>,
-    /// All changes to target states up to this record sequence number have been sent or queued.
-    /// `None` until the states of all targets have been queued for the first time.
+    /// The sequence number of the last record whose changes to target states have been sent or
+    /// queued. `None` until the states of all targets have been queued for the first time.
     queued_through: Option<u64>,
     refreshed_at: Mono,
     /// When the current pass over all targets started.
     round_started: Mono,
-    /// When the next pass over all targets is due.
+    /// The earliest time at which to start sending the states of all targets again.
     next_round: Mono,
 }
 
@@ -73,11 +73,10 @@ impl StateQueue {
         true
     }
 
-    /// Dequeues up to `total_max` target states: first up to `urgent_max` urgent ones, then
-    /// non-urgent ones.
+    /// Dequeues at most `total_max` target states. Up to `urgent_max` urgent states are taken
+    /// first, followed by non-urgent ones.
     ///
-    /// Returns the sequence number of the last record that the states reflect, together with the
-    /// states.
+    /// Returns the states, preceded by the sequence number of the last record that they reflect.
     pub fn take(
         &mut self,
         recorder: &Recorder,
@@ -89,9 +88,9 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // Fetch the states of the dequeued targets as of the latest record, `seq`. The manager
-        // assumes that the states it receives reflect every record up to `seq`, so also queue every
-        // other target that has changed by then.
+        // Fetch the states of the dequeued targets as of the latest record, `seq`. The manager will
+        // assume that it is being told about every change up to `seq`, so also queue any other
+        // targets that have changed.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
@@ -107,8 +106,8 @@ impl StateQueue {
     /// Queues the targets in `changed`, and records that all state changes up to sequence number
     /// `seq` have been queued.
     ///
-    /// The flag next to each name is `true` if the change is urgent. Such targets are added to
-    /// `self.urgent`, and the others to `self.round`.
+    /// Each entry of `changed` is `(name, is_urgent)`. Urgent targets are added to `self.urgent`,
+    /// and the others to `self.round`.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

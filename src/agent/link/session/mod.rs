@@ -31,11 +31,11 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// The number of forks at which the agent stops creating more of them to fill gaps in a manager's
-/// history. A fork resends existing records to that manager under a new epoch ID.
+/// Once a manager has this many forks of any kind, the agent stops creating forks to fill gaps in
+/// that manager's history. Such a fork resends existing records under a new epoch ID.
 ///
-/// Forks of any kind count towards this limit. The rest of `FORKS_MAX` is reserved for restores
-/// from a VM snapshot, because after a restore the session ends if the agent can't create a fork.
+/// The rest of `FORKS_MAX` is reserved for restores from a VM snapshot. After a restore, the
+/// session can't continue without a new fork.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
 
 /// State shared by a session's reader and writer threads.
@@ -45,17 +45,17 @@ pub(crate) struct SessionState {
     pub outbox: VecDeque<Message>,
     /// Whether the manager has reported which records it has.
     pub resumed: bool,
-    /// The last sequence number sent in each epoch. An epoch has an entry only once the agent knows
-    /// which of its records the manager has.
+    /// The last sequence number sent in each epoch (agent run). An epoch is added only once the
+    /// agent knows which of that epoch's records the manager already has.
     pub sent: HashMap<Epoch, u64>,
-    /// For each agent run that is being compared with the manager's copy, the search for the point
-    /// at which the two sets of records diverge.
+    /// The searches in progress, one per agent run. Each looks for the point at which the agent's
+    /// records diverge from the manager's copy.
     searches: HashMap<Epoch, ForkSearch>,
     /// The records whose checksums the agent still has to request from the manager. Each keepalive
     /// carries at most one request.
     pub compare_requests: VecDeque<Cursor>,
     pub flow: SendWindow,
-    /// The part of the manager's configuration that has been received so far.
+    /// The text received so far of a configuration that the manager is sending.
     offered: String,
     pub ended: bool,
 }
@@ -147,8 +147,9 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
             Message::Overrule => {
-                // This message tells the agent to stop assuming that its internet connection is
-                // down. That affects its probe results, so ignore it if the manager is read-only.
+                // `Overrule` tells the agent to stop assuming that its internet connection is down.
+                // This affects probe results, so ignore the message if the manager has read-only
+                // access.
                 if self.rights >= Rights::Own {
                     self.agent.prober.overrule_guess();
                 }
@@ -194,9 +195,9 @@ impl Session {
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager has records that this process never wrote, which happens if this host was
-            // restored from a snapshot. Give all records after our last one a new epoch ID, and
-            // then compare the earlier records with the manager's copies.
+            // The manager has records that this process never wrote, so this host must have been
+            // restored from a snapshot. Send our future records under a new epoch ID, and compare
+            // our existing records with the manager's copies.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).compare_requests.push_back((epoch, cursor.seq).into());
             return Ok(());
@@ -208,10 +209,10 @@ impl Session {
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
-        // Resume the search, if any, for the point where our records and the manager's diverge.
-        // Discard it if the manager's cursor is 0, which happens when a failed disk keeps the
-        // manager from storing anything. The records are then compared again in the manager's next
-        // session.
+        // Resume any ongoing search for the point where our records and the manager's diverge.
+        // Discard the search if the manager's cursor is 0, which happens when a disk failure keeps
+        // the manager from storing anything. In that case, the records are compared again in the
+        // manager's next session.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
@@ -232,14 +233,13 @@ impl Session {
             }
         }
 
-        // Detect a "refill", in which the agent resends records that it had reported as missing.
-        // This happens if the agent deleted records and later recovered them, for example after a
-        // power cut, while the manager holds a gap or summary in their place. The sign is that even
-        // the run's first record differs from the manager's copy, which restoring a VM snapshot
-        // never causes.
+        // Detect a "refill": the agent has recovered records that it had reported as missing, for
+        // example after a power cut, and the manager holds a gap or summary in their place. In that
+        // case, even the run's first record differs from the manager's copy, which never happens
+        // when a VM snapshot is restored.
         //
-        // Resent records need a fork, that is, a new epoch ID. Many runs can be affected at once,
-        // and each needs its own fork, so refill only while this manager has fewer than
+        // Resending the records requires a fork (a new epoch ID) for each affected run. Many runs
+        // can be affected at once, so refill only while this manager has fewer than
         // `REFILL_FORKS_MAX` forks.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
@@ -271,13 +271,13 @@ impl Session {
         Ok(())
     }
 
-    /// Shortens `status` if it asks the manager for a checksum, by omitting the agent runs that are
-    /// still being compared with the manager's records. The current run and the run whose checksum
-    /// is requested are always kept.
+    /// If `status` asks the manager for a checksum, removes the agent runs that are still being
+    /// compared with the manager's records. The current run and the run whose checksum is requested
+    /// are always kept.
     ///
-    /// After a power cut, hundreds of deleted runs can reappear on disk, and comparing each takes
-    /// several requests. If every request listed all of those runs, the requests would occupy a
-    /// slow link for minutes.
+    /// This keeps the requests small. After a power cut, hundreds of deleted runs can reappear on
+    /// disk, and comparing each one takes several requests. Listing every run in every request
+    /// would occupy a slow link for minutes.
     pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
         let (Some(request), Some(current)) = (&status.compare, status.epochs.last()) else {
             return;
@@ -303,8 +303,8 @@ impl Session {
             return Ok(());
         }
         let sent = lock(&self.shared).sent.get(&epoch).copied();
-        // For an earlier run of the agent, allow the manager to acknowledge more records than were
-        // sent. After a power failure, the manager may have records that were lost on this host.
+        // For an earlier run of the agent, allow the manager to acknowledge more records than we
+        // sent it. The manager may have records that this host lost in a power failure.
         let is_earlier = epoch != self.epoch();
         let Some(sent) = sent.filter(|sent| seq <= *sent || is_earlier) else {
             let sent = sent.unwrap_or(0);
@@ -387,19 +387,20 @@ impl Agent {
         }
     }
 
-    /// Returns all of the agent's runs, oldest first, as seen by the manager of the session with
-    /// this `serial` number.
+    /// Returns all of the agent's runs, oldest first, as they are presented to the manager in
+    /// session `serial`.
     ///
-    /// After the agent's host is restored from a snapshot, a run may continue under a new epoch ID
-    /// for that manager. Such a run is returned as one part per epoch.
+    /// A run normally has one epoch ID. After the agent's host is restored from a snapshot, the
+    /// rest of the run may be sent to that manager under a new ID. Such a run is returned as one
+    /// part per ID.
     fn parts(&self, serial: u64) -> Vec<RunPart> {
         let runs = self.recorder.spool.runs();
         lock(&self.managers).parts(serial, runs)
     }
 
-    /// Returns the agent runs whose records the manager of session `serial` may not have in full.
-    /// The list is oldest first, and always ends with the current run. The flag is `true` if the
-    /// list was truncated to fit in a keepalive.
+    /// Returns the agent runs for which the manager of session `serial` may be missing records. The
+    /// list is oldest first, and always ends with the current run. The returned flag is `true` if
+    /// the list was truncated to fit in a keepalive.
     pub(crate) fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);
@@ -469,8 +470,8 @@ impl Agent {
         }
     }
 
-    /// Applies `update` to the state of the known managers. Then deletes the records that all
-    /// managers have acknowledged from the agent run that `epoch` belongs to.
+    /// Applies `update` to the state of the known managers. Then, in the agent run that `epoch`
+    /// belongs to, deletes the records that every manager has acknowledged.
     pub(crate) fn update_progress(&self, epoch: Epoch, update: impl FnOnce(&mut KnownManagers)) {
         let mut managers = lock(&self.managers);
         update(&mut managers);

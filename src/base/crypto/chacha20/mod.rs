@@ -4,7 +4,7 @@
 
 pub const BLOCK_LEN: usize = 64;
 
-/// "expand 32-byte k": the first row of every state.
+/// The first row of the ChaCha20 state: the ASCII text "expand 32-byte k".
 const CONSTANTS: [u32; 4] = [0x61707865, 0x3320646e, 0x79622d32, 0x6b206574];
 /// The number of double rounds, each of which is a column round and a diagonal round.
 const DOUBLE_ROUNDS: usize = 10;
@@ -60,8 +60,8 @@ fn load_words(words: &mut [u32], bytes: &[u8]) {
     }
 }
 
-/// Applies the 20 rounds. The compiler vectorizes this simple form, which benchmarks faster than
-/// processing rows or several blocks by hand.
+/// Applies the 20 ChaCha rounds. The compiler vectorizes this simple loop. In benchmarks, it is
+/// faster than hand-written code that processes whole rows of the state or several blocks at once.
 fn permute(mut state: Words) -> Words {
     for _ in 0..DOUBLE_ROUNDS {
         quarter_round(&mut state, 0, 4, 8, 12);
@@ -83,7 +83,7 @@ fn quarter_round(state: &mut Words, a: usize, b: usize, c: usize, d: usize) {
     step(state, c, d, b, 7);
 }
 
-/// `a += b; d ^= a; d <<<= rotation`
+/// Performs one step of a quarter round: `a += b; d ^= a; d <<<= rotation`.
 fn step(state: &mut Words, a: usize, b: usize, d: usize, rotation: u32) {
     state[a] = state[a].wrapping_add(state[b]);
     state[d] = (state[d] ^ state[a]).rotate_left(rotation);

@@ -87,8 +87,8 @@ fn join_halves(high: &[u32], low: &[u32], index: usize) -> u64 {
 
 /// Calls `compress` for each `len`-byte block of the padded message.
 ///
-/// The padding is a one bit, zeros, and the message's length in bits, which occupies the last
-/// eighth of a block.
+/// The padding consists of a single 1 bit, then 0 bits, then the message's length in bits. The
+/// length field occupies the last `len / 8` bytes of the final block.
 fn for_each_block(message: &[u8], len: usize, mut compress: impl FnMut(&[u8])) {
     let whole = message.chunks_exact(len);
     let rest = whole.remainder();

@@ -62,8 +62,12 @@ fn point(bytes: &[u8]) -> Option<Point<4>> {
     FIELD.is_reduced(number(&bytes)).then_some([x, y, FIELD.one])
 }
 
-/// Adds any two points. In affine coordinates, x = (x1 * y2 + y1 * x2) / (1 + d * x1 * x2 * y1 *
-/// y2) and y = (x1 * x2 + y1 * y2) / (1 - d * x1 * x2 * y1 * y2).
+/// Adds any two points. In affine coordinates, the sum is:
+///
+/// ```text
+/// x = (x1 * y2 + y1 * x2) / (1 + d * x1 * x2 * y1 * y2)
+/// y = (x1 * x2 + y1 * y2) / (1 - d * x1 * x2 * y1 * y2)
+/// ```
 fn add([x1, y1, z1]: Point<4>, [x2, y2, z2]: Point<4>) -> Point<4> {
     let product = |a, b| FIELD.product(a, b);
     let xx = product(x1, x2);

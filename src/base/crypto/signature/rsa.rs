@@ -9,7 +9,8 @@ use std::ops::RangeInclusive;
 /// slow to verify and would need too much stack.
 pub const MODULUS_BITS: RangeInclusive<usize> = 1024..=4096;
 
-/// Verifies a signature. `key` is the modulus and exponent. A scheme other than RSA always fails.
+/// Verifies an RSA signature. `key` holds the modulus and the exponent. Returns `false` if `scheme`
+/// is not an RSA scheme.
 pub fn verify(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
     let [modulus, exponent] = key.map(strip_leading_zeros);
     let bits = 8 * modulus.len() - modulus.first().map_or(0, |byte| byte.leading_zeros() as usize);

@@ -27,7 +27,8 @@ impl Cidr {
 
 /// Clears all but the first `len` bits of an address.
 fn masked(ip: IpAddr, len: u8) -> IpAddr {
-    // Mask an IPv4 address in its mapped form, where it occupies the last 32 bits.
+    // Convert IPv4 to an IPv4-mapped IPv6 address, so that the same code can mask both. The IPv4
+    // address occupies the last 32 bits.
     let (ip, bits) = match ip {
         IpAddr::V4(ip) => (ip.to_ipv6_mapped(), 32),
         IpAddr::V6(ip) => (ip, 128),

@@ -155,8 +155,8 @@ impl Running {
     }
 
     /// Runs one iteration of the dispatch loop: saves the receiver's state if it has changed, or
-    /// else sends a message if one is due. If there is nothing to do, returns the time until which
-    /// the caller can wait.
+    /// else sends a message if one is due. Returns `None` if it did either. Otherwise, returns the
+    /// time until which the caller can sleep.
     fn turn(
         &self,
         manager: &Shared,

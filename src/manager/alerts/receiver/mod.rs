@@ -46,8 +46,8 @@ const BURST_WAIT: Duration = Duration::from_secs(80);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Maximum number of targets for which the last reported condition is remembered.
 const LATEST_MAX: usize = 200;
-/// Maximum number of earlier e-mails that one message refers to, so that mail clients show it as a
-/// reply to them.
+/// Maximum number of earlier e-mails that one message references. Mail clients use these references
+/// to show the message as a reply.
 const THREADS_MAX: usize = 20;
 /// The value that `try_at` holds while a delivery attempt is in progress.
 const ATTEMPT_RUNNING: Wall = Wall(u64::MAX);
@@ -58,8 +58,8 @@ pub struct Notified {
     pub condition: Condition,
     pub since: Wall,
     pub at: Wall,
-    /// Whether it is uncertain what the receiver has been told, because a message was abandoned and
-    /// may or may not have arrived.
+    /// Whether a message was abandoned without confirmation, so that the receiver may or may not
+    /// have seen it.
     unsure: bool,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
@@ -74,27 +74,27 @@ pub struct ReceiverState {
     pub in_flight: Option<Notification>,
     /// The sequence number of the last finished outage that was reported to the receiver.
     pub ended_notified: Option<u64>,
-    /// The sequence number of the last finished outage when the message in flight was created. It
-    /// is copied to `ended_notified` once that message is delivered.
+    /// The sequence number of the latest outage that had ended by the time the message in flight
+    /// was created. It is copied to `ended_notified` once that message is delivered.
     pub ended_in_flight: Option<u64>,
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The time of the latest fleet file edit that the target names in this state reflect. Renames
-    /// in later edits have yet to be applied.
+    /// The time of the last fleet edit whose target renames have been applied to this state.
+    /// Renames in later edits have yet to be applied.
     pub named_at: Option<Wall>,
-    /// The targets in recent messages, each with the condition that was last reported to this
-    /// receiver. The least recently reported target comes first.
+    /// The condition that was last reported to this receiver for each target in recent messages.
+    /// The least recently reported target comes first.
     pub latest: Option<Vec<(Name, Notified)>>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
     /// targets that one agent can't check.
     pub(crate) incidents: Option<Vec<Incident>>,
-    /// The new value for `incidents`, to be applied once the message that is being sent has been
-    /// delivered.
+    /// The value that replaces `incidents` once the pending message has been delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
-    /// The e-mail recipients that the server refused, or `None` if it has never refused any.
+    /// Tracks the e-mail recipients that the mail server refused. `None` if it has never refused
+    /// one.
     pub(crate) recipients: Option<Recipients>,
 }
 
@@ -109,8 +109,8 @@ impl Notified {
         self.condition.since(self.since)
     }
 
-    /// Returns whether the problem has ended. Such entries are kept only for receivers that need
-    /// recovery messages to be repeated, such as Alertmanager.
+    /// Returns whether the reported problem has ended. Entries for ended problems are kept only for
+    /// receivers that need recovery messages to be repeated, such as Alertmanager.
     fn is_over(&self) -> bool {
         matches!(self.condition, Condition::Fine | Condition::Gone)
     }
@@ -138,8 +138,8 @@ pub struct Receiver {
     /// Whether deliveries are being rejected for a reason that is unlikely to go away by itself,
     /// such as a bad address. If so, the other receivers are notified of the failure.
     is_rejecting: bool,
-    /// Whether the last failed delivery was of an earlier message. If so, the next failure restarts
-    /// the retry backoff.
+    /// Whether the last delivery failure concerned a message that is no longer pending. If so, the
+    /// next failure restarts the retry backoff.
     is_failure_past: bool,
     /// When and why the receiver was disabled, or `None` if it is enabled. A receiver is disabled
     /// if its settings can't be used in this process's environment.
@@ -244,15 +244,14 @@ impl Receiver {
                 listed_max: None,
             });
         } else if self.state.ended_notified != last_ended {
-            // None of the outages that have ended needs a notification, so mark them all as
-            // handled.
+            // None of the finished outages needs a notification, so mark them all as handled.
             self.state.ended_notified = last_ended;
             self.save_at = Some(now);
         }
     }
 
-    /// Returns the targets that the receiver is subscribed to and that an agent can't check. Omits
-    /// those that another alert already explains.
+    /// Returns the targets that an agent can't check, limited to those that the receiver is
+    /// subscribed to. A target is omitted if another alert already explains the problem.
     fn blind_spots<'f>(
         &self,
         facts: &'f impl AlertSource,
@@ -283,8 +282,8 @@ impl Receiver {
         if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
-    /// Returns the alerts and reminders that are due about agents that can't check some of their
-    /// targets, or that can check them again. Each alert is paired with its message text.
+    /// Returns the alerts and reminders that are due because an agent can't check some of its
+    /// targets, or can check them again. Each alert is paired with its message text.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.state.notified.keys() {
@@ -307,11 +306,11 @@ impl Receiver {
         changes
     }
 
-    /// Applies the result of reviewing the open incidents, which are reported problems in which an
-    /// agent can't check its targets.
+    /// Applies the result of reviewing the open incidents. An incident is a reported problem that
+    /// prevents an agent from checking its targets.
     ///
-    /// Stores `incidents` immediately, without waiting for a message to be delivered, and records
-    /// when the next such alert is due. If `review` opened a new incident, also ends the
+    /// Stores `incidents` without waiting for a message to be delivered, and records when the next
+    /// incident alert is due. If `review` opened a new incident, also skips the rest of the
     /// `group_wait` delay.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
@@ -327,9 +326,9 @@ impl Receiver {
         }
     }
 
-    /// Returns the incidents that will be open once a message with these `events` is delivered, or
-    /// `None` if there will be none. An incident is a reported problem in which an agent can't
-    /// check some of its targets.
+    /// Returns the incidents that will be open after a message with these `events` is delivered, or
+    /// `None` if there will be none. An incident is open while the receiver has been told that an
+    /// agent can't check some of its targets.
     fn incidents_after(&self, events: &[AlertEvent], review: &Review) -> Option<Vec<Incident>> {
         let mut incidents = self.state.incidents.clone().unwrap_or_default();
         for event in events {
@@ -355,11 +354,11 @@ impl Receiver {
         self.state.in_flight = Some(message);
     }
 
-    /// Removes obsolete entries from the record of what the receiver has been told.
+    /// Removes obsolete entries from the list of problems that were reported to the receiver.
     ///
-    /// A resolved problem is removed once its recovery no longer has to be resent, which only
-    /// Alertmanager requires. If the manager was renamed, the entry under its old name is removed
-    /// too.
+    /// A resolved problem is removed once its recovery no longer has to be resent. (Recoveries are
+    /// only resent to Alertmanager.) If the manager was renamed, the entry under its old name is
+    /// removed too.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -383,18 +382,18 @@ impl Receiver {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // After a message with many events, the next message is normally delayed further, so that
-        // it can include the rest of the burst. Services such as PagerDuty group events themselves,
-        // so they don't need this delay.
+        // After a message with many events, delay the next message so that it can include the rest
+        // of the burst. Skip this for services such as PagerDuty, which group events themselves.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         let burst_ends = if groups_bursts { self.burst_at.after(BURST_WAIT) } else { Wall(0) };
         self.due_at = since.after(self.rule.group_wait).max(burst_ends);
         now < self.due_at
     }
 
-    /// Applies target renames to the receiver's state. For an incident management service, open
-    /// problems keep their old target name, because an incident must be resolved under the name
-    /// that it was opened with.
+    /// Applies target renames to the receiver's state.
+    ///
+    /// If the receiver is an incident service such as PagerDuty, open problems keep their old
+    /// target name, because an incident must be resolved under the name that it was opened with.
     fn rename(&mut self, catalogue: &Catalogue) {
         let named_at = self.state.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() {
@@ -436,10 +435,10 @@ impl Receiver {
     }
 
     /// Selects the events for the next alert message: first the state changes, in order of
-    /// severity, and then the outages that have ended.
+    /// severity, then any reminders, and finally the outages that have ended.
     ///
-    /// Changes that the receiver is not subscribed to are omitted, but are still marked as sent.
-    /// `texts` overrides the default event description for the subjects that it contains.
+    /// Changes that the receiver is not subscribed to are omitted, but are still marked as sent. An
+    /// entry in `texts` replaces the default description of the events about that subject.
     fn pick_events(
         &mut self,
         facts: &impl AlertSource,
@@ -496,13 +495,13 @@ impl Receiver {
         events: &[AlertEvent],
     ) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
-            // The message already has an event about this subject. Give `outage` its own entry only
-            // if that event is about a different condition or a later outage.
+            // The message already has an event about the same target or agent. Give `outage` its
+            // own entry only if that event is about a different condition or a later outage.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(known) = self.state.notified.get(&outage.subject) else { return true };
-        // If the receiver was already notified of the latest outage of this target or agent, it
-        // will get a normal recovery event. In that case, don't also list any of the outages
+        // If the receiver already knows of this target's or agent's latest outage, it will get a
+        // normal recovery event. In that case, don't list that outage or any earlier ones
         // separately.
         let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
         let is_known = known.condition == Condition::Down && !known.unsure;
@@ -601,8 +600,8 @@ impl Receiver {
 
     fn record_latest(&mut self, now: Wall) {
         let latest = self.state.latest.get_or_insert_default();
-        // The message lists a target's current state before its past outages. Iterate in reverse,
-        // so that the current state is stored last and overwrites them.
+        // Iterate in reverse, because a message lists a target's current state before its past
+        // outages. The current state is then stored last, and overwrites the outages.
         for event in self.state.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
@@ -641,9 +640,9 @@ impl Receiver {
 
     /// Abandons the message that is being sent.
     ///
-    /// The message may or may not have arrived, so it is uncertain what the receiver knows about
-    /// each target or other subject in it. The receiver is assumed to know whichever condition is
-    /// worse: the one reported earlier, or the one in this message.
+    /// The message may or may not have arrived. For each target or other subject in it, the
+    /// receiver is therefore assumed to know the worse of two conditions: the one reported earlier
+    /// and the one in this message.
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
@@ -657,15 +656,15 @@ impl Receiver {
         self.save_at = Some(now);
     }
 
-    /// Returns the condition that `message` reports for each subject (such as a target or an
-    /// agent).
+    /// Returns the condition that `message` reports for each target, agent or other subject in it.
     ///
-    /// If a subject was last reported as down, an event about a finished outage counts as its
-    /// recovery. This rule does not apply to services that track incidents, such as PagerDuty.
+    /// If a subject was last reported as down, an event about a finished outage counts as the
+    /// subject's recovery. This rule does not apply to services that track incidents, such as
+    /// PagerDuty.
     fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut reported = BTreeMap::new();
-        // For incident services such as PagerDuty, don't count an event about a past outage as a
-        // recovery. Such events are never sent to these services, so the incident stays open until
+        // An event about a past outage counts as a recovery, except for incident services such as
+        // PagerDuty. Those services are never sent such events, so their incident stays open until
         // an explicit recovery event closes it.
         let past = message.events.iter().filter(|event| {
             event.is_past()
@@ -683,12 +682,12 @@ impl Receiver {
         reported.into_iter().collect()
     }
 
-    /// Returns the ID of the e-mail thread that later alerts about `subject` should continue, once
-    /// `message` has been sent. If `subject` has no thread yet, `message` starts one. Returns
-    /// `None` if threads are not used for this receiver or subject.
+    /// Returns the ID of the e-mail thread in which to send further alerts about `subject` after
+    /// `message`. If `subject` has no thread yet, `message` starts one. Returns `None` if this
+    /// receiver or subject doesn't use threads.
     fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
-        // Only e-mail has message threads. Leave out the manager's periodic watchdog messages,
-        // which would otherwise form one endless thread.
+        // Only e-mail has message threads. Don't use them for the manager's periodic "alive"
+        // messages, which would form one endless thread.
         if !matches!(self.rule.way, DeliveryMethod::Mail(_))
             || matches!(subject, Subject::Manager(_))
         {
@@ -738,9 +737,9 @@ impl Receiver {
         }
     }
 
-    /// Returns the changes to report to the receiver. Considers every subject that has a problem
-    /// now, or that the receiver was last told has one. `ended` holds the outages that have ended
-    /// but have not been reported yet.
+    /// Returns the changes to report to the receiver. Considers every target, agent or other
+    /// subject that has a problem now, or had one when it was last reported to this receiver.
+    /// `ended` holds the outages that have ended but have not been reported yet.
     fn differences(
         &self,
         facts: &impl AlertSource,
@@ -779,15 +778,15 @@ impl Receiver {
     ) -> Option<Change> {
         let is = self.wanted_fact(facts, &subject)?;
         let known = self.surely_known(&subject, is, now);
-        // Ignore the finished outage in `ended` unless the receiver was last told that the subject
-        // is down, and the outage ended after that reported state began.
+        // Use the finished outage in `ended` only if the receiver was last told that the target is
+        // down, and the outage ended after the start of that reported downtime.
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // The subject is healthy now, so report the end of `outage`. Because `outage` is the
-            // most recent one, any later failure must have been too short to count as an outage.
+            // The target or agent is healthy now, so report the end of `outage`. This is its most
+            // recent outage, so any later failure must have been too short to count as one.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
-            // Report a new outage, because the subject has recovered and failed again since it was
+            // Report a new outage, because the target has recovered and failed again since it was
             // last reported as down.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
             Some(outage) => (outage.was, is),
@@ -797,20 +796,20 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns the last notification about `subject` that the receiver can be assumed to have
-    /// received.
+    /// Returns the last notification about `subject` (such as a target or agent) that can be
+    /// assumed to have reached the receiver.
     ///
-    /// A notification that may have been lost is ignored if it reported the current condition
-    /// (`is`). The returned condition is then `Fine`, so that an ongoing problem is reported again.
+    /// If that notification reported the current condition, `is`, but may have been lost, returns a
+    /// `Fine` notification instead. This causes an ongoing problem to be reported again.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
         known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
     }
 
-    /// Returns whether the receiver should be notified of the current condition, `is`. That is the
-    /// case if `is` differs from the last reported condition (`known`), if a certificate has
-    /// crossed a warning threshold, or if a reminder is due.
+    /// Returns whether the receiver should be notified. This is the case if the current condition
+    /// (`is`) differs from the last reported one (`known`), if a certificate has crossed a warning
+    /// threshold, or if a reminder is due.
     fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
         // Don't notify about a removed target or agent unless it had an ongoing problem.
         if known.fact().is_fine() && is.condition == Condition::Gone {

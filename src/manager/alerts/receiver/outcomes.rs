@@ -17,16 +17,17 @@ impl Receiver {
         self.disabled.as_ref().or(self.state.failing.as_ref())
     }
 
-    /// Returns the recipients that the mail server refused when it accepted the latest message for
-    /// the others.
+    /// Returns the recipients that the mail server refused, if it accepted the latest message for
+    /// only some of them.
     pub(crate) fn refused_recipients(&self) -> &[RefusedRecipient] {
         self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
     }
 
-    /// Returns whether deliveries to this receiver are working, as a condition, together with the
-    /// last delivery error (empty if there is none).
+    /// Returns the receiver's condition and its last delivery error, which is empty if there is
+    /// none.
     ///
-    /// The condition is `None` while deliveries are failing for a reason that may be temporary.
+    /// The condition is `Fine` while deliveries succeed, `Trouble` if they fail permanently, and
+    /// `None` if they fail for a reason that may be temporary.
     pub fn fact(&self) -> (Option<TimedCondition>, String) {
         let Some((since, error)) = self.failure() else {
             let since = self.state.delivered_at.unwrap_or_default().max(self.repaired_at);
@@ -160,9 +161,9 @@ impl Receiver {
         vec![log_line]
     }
 
-    /// Marks the receiver as working again after a test message succeeds, or after a resend reaches
-    /// recipients that an earlier attempt missed. If a rejected message was waiting for its hourly
-    /// retry, it becomes due immediately.
+    /// Marks the receiver as working again. This is called after a test message succeeds, or after
+    /// a resent message reaches recipients that were missed before. A rejected message that is
+    /// waiting for its hourly retry becomes due immediately.
     ///
     /// Returns a line to log if the receiver has recovered.
     fn resume(&mut self, now: Wall) -> Option<String> {

@@ -44,8 +44,8 @@ pub struct ReceiverComparison {
     /// The notifications under the current rules, or `None` if those rules don't define this
     /// receiver.
     pub current: Option<Vec<Notification>>,
-    /// The notifications under the candidate rules, or `None` if those rules don't define this
-    /// receiver.
+    /// The notifications that the proposed alert rules would have sent, or `None` if those rules
+    /// don't define this receiver.
     pub candidate: Option<Vec<Notification>>,
 }
 
@@ -58,7 +58,8 @@ pub struct Rehearsal {
     pub window: Span,
     /// When the first replayed record arrived, or `None` if there were no records.
     pub first_arrival: Option<Wall>,
-    /// A comparison for each receiver that appears in either set of rules, sorted by name.
+    /// One comparison for each receiver in the current or the candidate alert rules, sorted by
+    /// name.
     pub receivers: Vec<ReceiverComparison>,
 }
 
@@ -243,8 +244,8 @@ impl<'f> ReplayManager<'f> {
         self.next_round_at = self.next_round_at.min(earliest);
     }
 
-    /// Advances the rehearsal to `end`. Agents' connects and disconnects are applied, and
-    /// evaluation rounds are run, in chronological order.
+    /// Advances the replay to `end`, applying agents' connection changes and running evaluation
+    /// rounds in chronological order.
     fn advance_to(&mut self, end: Wall) {
         loop {
             match self.link_changes {
@@ -289,7 +290,7 @@ impl<'f> ReplayManager<'f> {
         };
         // Don't skip ahead while an alert receiver is in its `group_wait` period, or has yet to see
         // the results of this evaluation round. `pause` is the time until the receivers are next
-        // updated, so a value below the maximum means that this round didn't update them.
+        // updated. It is below the maximum only if this round didn't update them.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

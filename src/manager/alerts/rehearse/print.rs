@@ -18,8 +18,7 @@ use crate::model::millis;
 const LINES_MAX: usize = 20;
 
 impl Rehearsal {
-    /// Formats the result of the rehearsal (the alerts that would have been sent) as a JSON
-    /// document with a trailing newline.
+    /// Formats the alerts that would have been sent as a JSON document with a trailing newline.
     pub fn json(&self) -> String {
         document(|o| {
             o.field("since", &self.window.from).field("until", &self.window.until);

@@ -15,8 +15,8 @@ use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
 pub trait AlertSource {
-    /// Returns the current condition of a subject, such as a target or an agent, or `None` while it
-    /// is muted or unknown.
+    /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
+    /// the subject is muted or its condition is unknown.
     fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
     /// Returns whether the subject is a target that is currently responding.
     fn is_responding(&self, subject: &Subject) -> bool;
@@ -33,10 +33,10 @@ pub trait AlertSource {
     /// Builds the alert event for a change, including a description and the target's status as seen
     /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns, for each unmuted target whose state is stale or unknown, why it can't be checked.
-    /// This includes problems that are too recent to be reported yet.
+    /// Returns the unmuted targets whose state is stale or unknown, each with the reason why it
+    /// can't be checked. This includes problems that are too recent to be reported yet.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
-    /// Returns whether a target can currently be checked, and since when.
+    /// Returns whether a target's state is currently known and, if so, since when.
     fn visibility(&self, target: &Name) -> Visibility;
     /// Returns an agent's problems, filtered for a receiver that may see only the targets in
     /// `selection`.
@@ -186,8 +186,8 @@ impl AlertSource for BoardView<'_> {
 impl Board {
     /// Records the arrival of a probe result that shows whether its target is up or down.
     ///
-    /// `row` identifies the agent and target of the result. It is `None` if the result is part of a
-    /// backlog or its target is unknown.
+    /// `row` is the result's agent-target pair. It is `None` if the result is part of a backlog or
+    /// its target is unknown.
     pub(super) fn record_usable_result(&mut self, row: Option<RowNo>, now: Wall) {
         let (_, mut shortest_interval) = self.last_usable_result;
         if let Some(row) = row {
@@ -234,9 +234,9 @@ impl Board {
         })
     }
 
-    /// Returns the last announced condition of `what`, such as a target or an agent. Returns `None`
-    /// if `what` is muted, or if no current results confirm the condition, as is the case right
-    /// after a restart.
+    /// Returns the last announced condition of the target, agent or other subject `what`. Returns
+    /// `None` if the subject is muted, or if no current results confirm the condition, as is the
+    /// case right after a restart.
     fn fact(&self, what: SubjectIndex) -> Option<TimedCondition> {
         if what.target().is_some_and(|target| self.targets[target].muted.is_some()) {
             return None;
@@ -256,9 +256,10 @@ impl Board {
     /// Returns an agent's last announced condition, or `None` if the agent is muted or the
     /// condition is unconfirmed.
     ///
-    /// Only `Fine` and `UplinkDown` need confirmation, and only if the agent has anchors (targets
-    /// that test its uplink). Both conditions require the agent to have reported on at least one
-    /// anchor. `UplinkDown` also requires at least one anchor to be unmuted.
+    /// Confirmation applies only to agents that have anchors, which are targets that test the
+    /// agent's uplink. `Fine` is confirmed if the agent has sent a result for at least one anchor.
+    /// `UplinkDown` additionally requires at least one anchor to be unmuted. Other conditions need
+    /// no confirmation.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {

@@ -24,8 +24,8 @@ impl Link {
             inner.has_unsaved_absence = true;
         }
 
-        // Record a disconnection for an agent that hasn't connected since the manager started,
-        // because it may have become unreachable while the manager was stopped.
+        // If the agent still hasn't connected well after the manager started, record a
+        // disconnection. The agent may have become unreachable while the manager was stopped.
         let is_overdue = !inner.shown.connected && now.since(inner.shown.since) >= AWAY_AFTER;
         if is_overdue && inner.state.id.is_some() && !inner.state.is_away() {
             inner.state.record_disconnect(inner.shown.since, now, &inner.shown.last_error);

@@ -1,10 +1,11 @@
-//! Decides whether to accept a connection as coming from this link's agent, based on the peer's
-//! key, agent ID and process instance.
+//! Verifies that a connection comes from the expected agent, based on the peer's key, agent ID and
+//! process instance.
 
 use super::*;
 
 impl Link {
-    /// Rereads and returns the link's keys, or `None` if the link is configured without a key.
+    /// Rereads the key file and returns its keys, or `None` if no key file is configured for this
+    /// agent.
     pub fn current_keys(&self) -> Option<Vec<Key>> {
         let (keys, notice) = self.key_file.as_ref()?.reread();
         if let Some(notice) = notice {

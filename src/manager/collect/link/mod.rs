@@ -64,7 +64,7 @@ struct Inner {
     shown: board::LinkState,
     /// The configuration that the agent should have. The link is idle until this is set.
     wanted: Option<AgentConfig>,
-    /// The capabilities that the agent was assumed to have when its configuration (`wanted`) was
+    /// The capabilities that the agent was assumed to have when the configuration in `wanted` was
     /// built.
     capabilities: Capabilities,
     /// The capabilities that the agent listed in its latest `hello` message. Older agents list
@@ -97,9 +97,8 @@ struct Inner {
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// Whether the list of the agent's disconnections has an unsaved change: one was added, or was
-    /// reclassified as an outage of the agent's site. Such changes are saved promptly, because
-    /// reports read them from disk.
+    /// Whether a disconnection of the agent has been added, or reclassified as a site outage, since
+    /// the last save. Such changes are saved promptly, because reports read them from disk.
     has_unsaved_absence: bool,
     /// The number of sessions so far, which also serves as the ID of the current session.
     sessions: u64,
@@ -196,12 +195,12 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells the agent to discard its guess that its own internet connection is down.
+    /// Tells an agent that suspects an outage of its internet connection that it is mistaken.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
-        // Check again that the agent is connected and reports a network fault. An older release of
-        // the agent may have connected since the caller's check. Such a release never reports
-        // network faults, and would reject the `Overrule` message.
+        // Check that the agent is still connected and reports the state of its network (`path`). An
+        // older agent may have connected since the caller's check. Older agents don't report this
+        // state, and would reject the `Overrule` message.
         let is_guessing = inner.shown.connected && inner.shown.path.is_some();
         if is_guessing && !inner.outbox.contains(&Message::Overrule) {
             inner.outbox.push_back(Message::Overrule);
@@ -288,13 +287,13 @@ impl Link {
                 // already reported as events.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // After the first failure, log further ones only if the agent was reachable. A
-                // reachable agent that fails to establish a session usually has the wrong key.
+                // Log a repeated failure only if the agent was reachable. If a reachable agent
+                // fails to establish a session, it usually has the wrong key.
                 self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
-            // Use the shortest reconnect delay after a successful connection, or if the agent is
-            // the side that connects. Such an agent applies its own backoff, so the delay here is
-            // only a safeguard in case it doesn't.
+            // Use the shortest reconnect delay after a successful connection. Also use it if the
+            // agent connects to the manager, because the agent then applies its own backoff and
+            // this delay is only a safeguard.
             let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
             let until = clock::mono().after(backoff_delay(failures, clock::random()));
@@ -461,7 +460,7 @@ impl Link {
         lock(&self.inner).state.clone()
     }
 
-    /// Returns the ranges of records that the agent last reported holding.
+    /// Returns the ranges of records that the agent stores, according to its latest report.
     fn announced_epochs(&self) -> Vec<EpochRange> {
         lock(&self.inner).state.announced_epochs.clone()
     }

@@ -17,15 +17,15 @@ use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
 
-/// The word in a [`FORGET`] request that separates the target patterns from the names of agents,
+/// The separator in a [`FORGET`] request between the target patterns and the names of agents,
 /// groups and receivers.
 const SEPARATOR: &str = "/";
 
 /// What was removed from the fleet file.
 struct Removal {
     targets: Vec<FleetTarget>,
-    /// The user's selectors that match only entries that had already been removed from the fleet
-    /// file.
+    /// The user's selectors that have recorded data but match nothing in the fleet file, because
+    /// their entries were removed earlier.
     earlier: Vec<String>,
     /// The names of the agents, groups and alert receivers that were removed along with the
     /// targets.
@@ -77,8 +77,8 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
 
 /// Removes the entries that match `selectors` from `fleet`.
 ///
-/// `has_data` lists the selectors for which recorded data exists. Those may match nothing in
-/// `fleet` without causing an error, because their targets may have been removed earlier.
+/// `has_data` lists the selectors for which recorded data exists. It is not an error if such a
+/// selector matches nothing in `fleet`, because its targets may have been removed earlier.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -100,9 +100,9 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // If a target is selected only through its group, put the group in the request but not
-            // the target's name. The name would make the manager also forget the data from when the
-            // target was in other groups.
+            // Leave out the name of a target that is selected only through its group. The request
+            // already names the group, and naming the target would make the manager also forget its
+            // data from other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());
@@ -127,9 +127,8 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
     }
 }
 
-/// Handles a [`HAS_DATA`] request. Returns those `selectors` that match recorded history, one per
-/// line. A selector qualifies if it matches a removed target, or a group that has ever had a
-/// target.
+/// Handles a [`HAS_DATA`] request. Returns the `selectors` for which there is recorded history, one
+/// per line. These are the ones that match a removed target, or a group that has ever had a target.
 pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
     matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));

@@ -32,8 +32,8 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_add::*;
 
-/// Maximum length in bytes of a name that is saved as a target's comment. The name that the user
-/// typed is saved there if it has letters that a target name can't contain.
+/// Maximum length in bytes of a typed name that is kept as a target's comment. This is done if the
+/// name has letters that are not allowed in a target name.
 const TYPED_NAME_BYTES_MAX: usize = 200;
 /// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
@@ -161,8 +161,8 @@ pub(super) fn heartbeat_urls(heartbeats: &[Name], ask: &AskManager) -> Result<St
 
 /// Parses targets that were typed on the command line or in the menu.
 ///
-/// If the first word has no colon, all the words are treated as one target that the shell has split
-/// because it was not quoted, such as `nas 10.0.0.7 445`. A host without a port becomes a ping
+/// If the first word has no colon, the words are joined into one target, such as `nas 10.0.0.7
+/// 445`, so that it doesn't have to be quoted in the shell. A host without a port becomes a ping
 /// target.
 pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let words = with_explicit_pings(words);
@@ -170,8 +170,8 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let text = words.join(if is_single_target { " " } else { "\n" });
     let mut rows = parse_service_list(&text);
     for row in &mut rows {
-        // If the user typed the target, they chose its name, so detect duplicates by name. For
-        // lines pasted from a table, detect them by address instead.
+        // Detect duplicates by name for a typed target, because the user chose that name. For a
+        // line pasted from a table, detect them by address instead.
         row.is_named = !is_table_row(&row.text);
 
         let lacks_port = matches!(row.endpoint, Err(SkipReason::Unsupported(NO_PORT)));
@@ -276,17 +276,19 @@ pub struct AddOutcome {
     skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     invalid: usize,
-    /// The sites (groups that have their own agents) to suggest as values for `--group`. Empty
-    /// unless one of the added targets belongs to no site.
+    /// The sites to suggest as values for `--group`. A site is a group that has its own agents. The
+    /// list is empty if every added target already belongs to a site.
     sites: Vec<Name>,
-    /// The group that the new targets were added to, if no agents are assigned to that group.
+    /// The group to which the new targets were added. It is set only if that group has no agents of
+    /// its own.
     group_without_agent: Option<Name>,
-    /// A note for each new target whose name had to be changed because it contained unsupported
-    /// letters. The note shows both the name as typed and the name that was used.
+    /// A note for each new target whose name was changed because it contained unsupported letters.
+    /// Each note shows the original name and the new one.
     renamed: Vec<String>,
     /// The names of the new heartbeat targets.
     heartbeats: Vec<Name>,
-    /// The names of the new targets that have credentials, and that only the manager will probe.
+    /// The names of the new targets that have credentials, and are therefore probed only by the
+    /// manager.
     manager_only: Vec<String>,
     /// Whether a new target puts a password or token into the fleet file.
     stores_secret: bool,
@@ -422,8 +424,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Suggest `--group` if a new target will be probed by every agent. That happens if it is not in
-    // a site (a group with its own agents), unless it is a heartbeat or only the manager probes it.
+    // Suggest `--group` if a new target will be probed by every agent. This applies to any target
+    // outside the groups that have their own agents, except for heartbeat checks and targets that
+    // only the manager probes.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -432,9 +435,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     outcome
 }
 
-/// Returns whether only the manager will probe `target`, even though the fleet has remote agents.
-/// `target` is assumed to have credentials. Such a target is not sent to remote agents if it has no
-/// group, or if its group lists no agents.
+/// Returns whether a `target` that has credentials will be probed only by the manager, even though
+/// the fleet has remote agents. Such a target is sent to remote agents only if it belongs to a
+/// group that lists agents.
 fn is_left_to_manager(fleet: &Fleet, target: &FleetTarget) -> bool {
     let group = fleet.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
     fleet.agents.iter().any(|agent| !agent.is_built_in())
@@ -473,9 +476,9 @@ fn look_up<'a>(
 /// Builds the target for one entry of the input, or returns `None` if the fleet already has that
 /// target.
 ///
-/// An existing target is a duplicate if it has the same address and group. For a heartbeat check or
-/// a target typed on the command line, it must have the same name and address instead. For a URL,
-/// the HTTP request is compared too.
+/// Duplicates are normally detected by address and group. Heartbeat checks and targets typed on the
+/// command line are compared by name and address instead. For a URL, the HTTP request must match
+/// too.
 fn new_target(
     row: &Service,
     fleet: &Fleet,
@@ -494,8 +497,8 @@ fn new_target(
     let mut names = names::candidates(row, &address);
     let is_named = row.is_named || address.kind.is_heartbeat();
     if let Some(group) = &row.group {
-        // Different sites often have devices with the same name, so if the name is taken, prefix it
-        // with the group's name.
+        // Devices at different locations often have the same name. If the name is already taken
+        // outside this group, prefix it with the group's name.
         let is_taken = look_up(fleet, index, &names[0])
             .any(|other| other.group != row.group && (other.group.is_some() || !is_named));
         if is_taken {
@@ -562,7 +565,8 @@ fn unused_name(
 /// Fails if a selector matches nothing, an address is ambiguous, or a remaining target depends on a
 /// removed one. The caller must then discard `fleet`.
 fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTarget>> {
-    // Index the targets to avoid a linear search per selector, as there may be thousands of both.
+    // Index the targets to avoid a linear search per selector, because there may be thousands of
+    // targets and selectors.
     let mut index = HashMap::<String, Vec<&str>>::new();
     for target in &fleet.targets {
         let name = target.name.as_str();
@@ -588,8 +592,9 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
             }
         };
         match matches[..] {
-            // Problems after the first `PROBLEMS_MAX` are counted but not shown, so push an empty
-            // message. The real one needs an expensive search for a similar name to suggest.
+            // Push an empty placeholder, because problems beyond `PROBLEMS_MAX` are only counted,
+            // not shown. Building the real message would need an expensive search for similar
+            // names.
             [] if problems.len() >= PROBLEMS_MAX => problems.push(String::new()),
             [] if pattern.as_ref().is_some_and(|pattern| fleet.matches_any(pattern)) => {}
             [] => problems.push(fleet.no_match_message(selector)),

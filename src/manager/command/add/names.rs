@@ -36,9 +36,8 @@ const TRANSLITERATIONS: &[(&str, &str)] = &[
 ];
 const COMBINING_DIAERESIS: char = '\u{308}';
 
-/// Returns possible target names for an input row, best first: the row's own name, that name with
-/// the service appended, and that name with the port appended. A row without a usable name is named
-/// after its address.
+/// Returns possible target names for an imported row, best first: `NAME`, `NAME-SERVICE` and
+/// `NAME-PORT`. A row without a usable name is named after its address.
 pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> {
     let name = row.names.first().map(|name| sanitize(name)).unwrap_or_default();
     if name.is_empty() {

@@ -85,7 +85,7 @@ pub struct EpochAudit {
     pub retired: u64,
 }
 
-/// Audits every history in the data directory.
+/// Audits the stored records of every agent in the data directory.
 pub fn run(data: &Path) -> Result<Audit> {
     // Load the agents' state files before scanning their histories. Otherwise, a record that
     // arrives between the two steps would be wrongly reported as not yet fetched.
@@ -112,9 +112,10 @@ pub fn run(data: &Path) -> Result<Audit> {
     Ok(audit)
 }
 
-/// Audits one agent, and adds the result to `audit`. The agent's history files are compared with
-/// the saved list of its runs, and with `announced`, the ranges of records that the agent last
-/// reported holding.
+/// Audits one agent, and adds the result to `audit`.
+///
+/// The agent's history files are compared with the saved list of its runs, and with the ranges of
+/// records that it last reported having (`announced`).
 fn audit_agent(
     data: &Path,
     name: Name,
@@ -178,8 +179,8 @@ struct EpochScan {
     order: u64,
     /// The sequence number just before the first record in the oldest file.
     before: u64,
-    /// The record counts from the header of this epoch's oldest file. They cover all of the epoch's
-    /// records that precede that file. `None` if the header can't be read.
+    /// The record counts in the header of the oldest remaining file of this agent run. They cover
+    /// all of the run's records before that file. `None` if the header can't be read.
     base: Option<Totals>,
     totals: Totals,
     missing: u64,
@@ -212,7 +213,7 @@ impl EpochScan {
     /// number that the agent has reported (`announced`). `has_list` is `true` if the file that
     /// lists the agent's epochs exists.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
-        // If the file that lists the agent's epochs is missing, assume that any records before the
+        // If the file that lists the agent's runs is missing, assume that any records before the
         // oldest segment file were deleted by the retention policy rather than lost.
         let deleted = match self.base {
             Some(totals) if !has_list || self.before < run.deleted.last => {

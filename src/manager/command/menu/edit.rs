@@ -19,8 +19,8 @@ use crate::model::Name;
 use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
 use crate::model::config::{Entry, Fleet, FleetTarget, settings, with_setting};
 
-/// The number of rows per page. This and the maximum cell width below are chosen so that a page
-/// fits an 80x24 terminal.
+/// The number of rows per page. Together with `CELL_COLUMNS`, it is chosen so that a page fits an
+/// 80x24 terminal.
 const PAGE_ROWS: usize = 18;
 const CELL_COLUMNS: usize = 23;
 
@@ -78,7 +78,7 @@ struct SettingRow {
 /// The state that the "view and modify" screen keeps from one line of input to the next.
 #[derive(Default)]
 struct Editor {
-    /// The list as it was last displayed.
+    /// The items in the list when it was last displayed.
     items: Vec<Item>,
     page: usize,
     /// The item whose settings are being displayed, or `None` while the list of items is displayed.
@@ -266,8 +266,8 @@ impl Menu<'_> {
         Some(agent.name.clone())
     }
 
-    /// Executes a command. Returns `None` if the command edited `fleet`. Otherwise, returns the
-    /// outcome, such as text to display.
+    /// Executes a menu command. Returns `None` if the command modified `fleet`. Any other command
+    /// returns its outcome, such as text to display.
     fn execute(
         &self,
         editor: &mut Editor,
@@ -283,8 +283,8 @@ impl Menu<'_> {
             }
         }
 
-        // If an item is named `add`, `rehearse`, `n` or `p`, treat that word as the item rather
-        // than as the command.
+        // If an item has the same name as a command (`add`, `rehearse`, `n` or `p`), the item takes
+        // precedence.
         let find = |word: &str| editor.find_item(fleet, word, None);
         match words[..] {
             ["add", _, ..] if find("add").is_err() => editor.hints = add_line(fleet, command)?,
@@ -340,7 +340,8 @@ impl Menu<'_> {
         Ok(None)
     }
 
-    /// Invites a new agent by name, or an existing one by name or number. Returns the join command.
+    /// Invites an agent and returns the command with which it can join. `word` is the name of a new
+    /// agent, or the name or list number of an existing one.
     fn invite_agent(&self, editor: &Editor, fleet: &Fleet, word: &str) -> Result<String> {
         let name = match editor.find_item(fleet, word, Some(ItemKind::Agent)) {
             Ok(agent) => agent.name,
@@ -377,7 +378,8 @@ impl Editor {
         console.print_line(&(footer + "Type ? for help. Enter goes back."))
     }
 
-    /// Finds an item by name or, while the list is displayed, by number. `kind` restricts the search.
+    /// Finds an item by name or, while the list is displayed, by number. If `kind` is given, only
+    /// items of that kind match.
     fn find_item(&self, fleet: &Fleet, word: &str, kind: Option<ItemKind>) -> Result<Item> {
         let has_kind = |item: &&Item| kind.is_none_or(|kind| item.kind == kind);
         let by_number = match word.parse::<usize>() {
@@ -410,8 +412,8 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
-    // Collect the values of the settings that can fill the table's address column. An item has at
-    // most one of these settings.
+    // Collect the settings that can be shown in the table's address column. An item has at most one
+    // of them.
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),

@@ -18,8 +18,8 @@ const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
 /// Maximum number of candidates to try when looking for an unused name for a password file.
 const FILE_NAMES_MAX: usize = 100;
 
-/// An operation that writes a password to a new file that only its owner can read. It returns
-/// `None` if the file already exists.
+/// An operation that writes a password to a new file that only its owner can read. The operation
+/// returns `None` if the file already exists.
 pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
     FileOperation("@write-password", |path, password| {
         if files::exists(path) {
@@ -28,7 +28,7 @@ pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
         files::write_password(path, password).map(|()| Some(Vec::new()))
     });
 
-/// A mail receiver that the user has typed, and that is not yet in the fleet file.
+/// An e-mail alert receiver that the user has entered, but that is not in the fleet file yet.
 #[derive(Clone)]
 pub(super) struct NewMailReceiver {
     name: Name,
@@ -66,7 +66,7 @@ impl NewMailReceiver {
         Ok(NewMailReceiver { name: name.parse()?, settings, login })
     }
 
-    /// Returns the prompt for the password, or `None` if no password needs to be asked for.
+    /// Returns the password prompt, or `None` if there is no need to ask for a password.
     pub(super) fn password_prompt(&self) -> Option<String> {
         let login = self.login.as_ref().filter(|login| login.password == Secret::default())?;
         Some(format!(
@@ -119,7 +119,7 @@ impl Menu<'_> {
     /// Writes a password to a new file, and returns the path to put into the fleet file.
     fn save_password(&self, receiver: &Name, password: &str) -> Result<String> {
         // When running as root on behalf of a service, store the password in the service's data
-        // directory. Elsewhere, the file would be private to root and the service couldn't read it.
+        // directory. In any other directory, only root could read the file.
         let dir = match Owner::controlling(&self.data) {
             Some(_) => fleet_file::absolute_path(&self.data),
             None => PathBuf::new(),

@@ -161,7 +161,8 @@ impl Menu<'_> {
 
     /// Creates a fleet file from the targets that the user types, and then opens the live view.
     ///
-    /// `first_target` is a target that was typed at the previous prompt, or empty.
+    /// `first_target` is the target that the user already typed at the previous prompt, or an empty
+    /// string if there is none.
     fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
@@ -204,8 +205,8 @@ impl Menu<'_> {
         })
     }
 
-    /// Replaces the fleet's built-in agent with a standalone agent on this host, if one is running
-    /// and has no manager yet.
+    /// If a standalone agent is running on this host and has no manager yet, makes the fleet use
+    /// that agent instead of the built-in one.
     fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
         let agent = (self.ask)(&[control_client::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
         if agent.is_empty() {

@@ -21,8 +21,8 @@ words! {
     /// is the CSS class that sets its colour and shape on the status page.
     pub enum StateClass {
         Down = "down",
-        /// The target is failing while one of its dependencies is down, or it has no recent
-        /// results.
+        /// The target either has no recent results, or is failing while one of its dependencies is
+        /// down.
         Unreachable = "unreachable",
         /// Slow or flapping.
         Slow = "slow",
@@ -45,7 +45,7 @@ pub fn class(status: &OverallStatus) -> StateClass {
     }
 }
 
-/// The status of one target from one location.
+/// The status of one target, as seen from one agent location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cell {
     pub class: StateClass,
@@ -70,7 +70,7 @@ impl Cell {
     }
 }
 
-/// A column of the matrix: one agent, or several that were merged.
+/// A column in the table of targets by location. It shows one agent, or several that were merged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocationColumn {
     pub name: String,
@@ -90,7 +90,7 @@ pub struct MatrixRow<'s> {
     pub fault: String,
 }
 
-/// The status of several targets from each location.
+/// The status of several targets, as seen from each agent location.
 #[derive(Debug)]
 pub struct LocationMatrix<'s> {
     pub locations: Vec<LocationColumn>,
@@ -128,7 +128,7 @@ impl<'s> LocationMatrix<'s> {
         if self.locations.len() <= max_columns {
             return self;
         }
-        // Merge all locations into one column if no target is probed from more than one.
+        // If each target is probed from at most one location, merge all locations into one column.
         let is_sparse = self.rows.iter().all(|line| line.cells.iter().flatten().count() <= 1);
         let kept_count = if is_sparse { 0 } else { max_columns.saturating_sub(1) };
         let mut columns = self.columns_by_rarity();
@@ -154,8 +154,8 @@ impl<'s> LocationMatrix<'s> {
         self
     }
 
-    /// Returns the column indices, sorted by how many columns show the same states for all targets.
-    /// The columns with the rarest combination of states come first.
+    /// Returns the column indices, most unusual column first. A column is more unusual the fewer
+    /// other columns show the same state as it does for every target.
     fn columns_by_rarity(&self) -> Vec<usize> {
         let mut columns: Vec<usize> = (0..self.locations.len()).collect();
         let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
@@ -189,8 +189,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, "away"));
     }
-    // If the agent has lost its internet connection, show "no network", unless it has a current
-    // result for the target. It can still probe targets on its LAN, for example.
+    // Show "no network" if the agent has lost its internet connection and has no current result for
+    // the target. It may well have one, because it can still probe targets on its LAN.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
     if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));
@@ -322,8 +322,8 @@ fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
     })
 }
 
-/// Describes the agents that can't provide results, such as `AGENT has lost its network`. Returns
-/// `None` if there are none.
+/// Returns a description of the agents that can't provide results, such as `AGENT has lost its
+/// network`, or `None` if there are no such agents.
 pub fn describe_unavailable_agents<'a>(
     agents: impl Iterator<Item = &'a AgentStatus>,
 ) -> Option<String> {

@@ -114,8 +114,8 @@ fn draw(
     out + "\x1b[K\x1b[J"
 }
 
-/// Appends an escaped line to `out`, truncated to `columns` with an ellipsis. Returns the number of
-/// unused columns.
+/// Escapes `line` and appends it to `out`. A line wider than `columns` is truncated with an
+/// ellipsis. Returns the number of unused columns.
 fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String) -> usize {
     let pieces: Vec<_> = line.iter().map(|(text, style)| (text::escape(text), *style)).collect();
     let width: usize = pieces.iter().map(|(text, _)| text::width(text)).sum();
@@ -155,8 +155,8 @@ fn header(snapshot: &Snapshot) -> StyledLine {
     vec![(text, style)]
 }
 
-/// Returns up to two lines that name the targets that don't fit on this page, or one blank line if
-/// there are none.
+/// Lists the targets that don't fit on this page, in at most two lines. Returns one blank line if
+/// there are no such targets.
 fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
     if targets.is_empty() {
         return vec![vec![(String::new(), DIM)]];
@@ -184,8 +184,8 @@ fn overflow_label(target: &TargetStatus<'_>) -> String {
     }
 }
 
-/// Builds up to `max_lines` lines. Agent problems come first and take at most half of the lines,
-/// and the newest events fill the rest.
+/// Formats the agents' problems and the newest events in at most `max_lines` lines. The problems
+/// come first and take up to half of the lines, and events fill the rest.
 fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
     let notes = agent_notes(snapshot, max_lines / 2);
     let mut lines: Vec<StyledLine> = notes.into_iter().map(|note| vec![(note, YELLOW)]).collect();

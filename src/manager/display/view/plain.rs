@@ -11,8 +11,8 @@ use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 use crate::model::config::Fleet;
 
-/// Maximum number of agents to name in the note about agents that have no routers to ping, and so
-/// can only guess whether their own network works.
+/// Maximum number of names in the note that lists agents with no router to ping. Such agents can
+/// only guess whether their own network works.
 const GUESSING_NAMES_MAX: usize = 3;
 
 /// Formats the complete output of `status`. The snapshot must contain the per-agent status of every

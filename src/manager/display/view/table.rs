@@ -14,8 +14,7 @@ const GAP: usize = 2;
 const LOCATION_WIDTH: usize = 9;
 /// Minimum width reserved for the notes at the end of a line.
 const NOTES_RESERVED: usize = 12;
-/// The width, in terminal columns, that the remaining space must exceed for a target's notes to be
-/// shown.
+/// The targets' notes are shown only if more than this many terminal columns are left for them.
 const NOTE_MIN: usize = 3;
 /// The address, latency and agent columns are shown only if the terminal is at least this many
 /// characters wide.
@@ -107,8 +106,8 @@ fn add_location_columns(
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-    // Show two location columns if they fit, even if that leaves no room for the notes. One of the
-    // two shows the location that differs most, and the other combines the rest.
+    // Show two location columns if they fit, even if that leaves no room for the notes. Two are
+    // enough to show the most unusual location in one column and all other locations in the other.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
 
     let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);

@@ -28,9 +28,9 @@ pub struct FleetTimelines {
     /// The timeline of each agent-target pair, before failures are masked during uplink or
     /// dependency outages.
     pub measured: Vec<Timeline>,
-    /// For each agent-target pair, a copy of its timeline that hides the failures that occurred
-    /// while the agent's uplink or one of the target's dependencies was down. `None` if there is
-    /// nothing to hide. Boxed because it is rarely set.
+    /// Each agent-target pair's timeline, with failures masked while the agent's uplink or one of
+    /// the target's dependencies was down. An entry is `None` if there is nothing to mask, and is
+    /// boxed because it is rarely set.
     suppressed: Vec<Option<Box<Timeline>>>,
     /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,
@@ -55,8 +55,8 @@ impl FleetTimelines {
         }
     }
 
-    /// Replaces the timeline that one agent measured for a target. The change takes effect at the
-    /// next [`FleetTimelines::update`].
+    /// Replaces the timeline of the agent-target pair `row`. The change takes effect at the next
+    /// [`FleetTimelines::update`].
     pub fn set_row(&mut self, plan: &FleetLayout, row: RowNo, timeline: Timeline) {
         self.measured[row] = timeline;
         let target = plan.target_of(row);
@@ -83,8 +83,8 @@ impl FleetTimelines {
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Stores two lists of periods in `context`: when `agent` had anchors (targets that test its
-    /// uplink), and when all of its anchors were down.
+    /// Stores in `context` the periods in which `agent` had anchors, and the periods in which all
+    /// of them were down. Anchors are the targets that test an agent's uplink.
     pub(crate) fn add_anchors(
         &self,
         plan: &FleetLayout,
@@ -165,8 +165,8 @@ impl FleetTimelines {
         outages
     }
 
-    /// Returns the outages of `parent` during `era`, the period in which it was configured as a
-    /// dependency.
+    /// Returns the outages of the target `parent` within `era`, the period in which another target
+    /// was configured to depend on it.
     fn parent_outages(&self, plan: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
         let rules = &plan.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
@@ -216,8 +216,8 @@ pub fn take_due<N: Ord + Default>(
     std::mem::replace(queue, later).into_iter().map(|(_, value)| value)
 }
 
-/// Combines a target's per-agent timelines by quorum. An agent counts only while it is scheduled to
-/// probe the target.
+/// Combines a target's per-agent timelines into one, using the quorum in `rules` to decide when the
+/// target is down. An agent has a vote only while it is scheduled to probe the target.
 pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
     // Collect the times at which the target's state may change: whenever the rules change, or an
     // agent's state or schedule for the target changes.

@@ -56,7 +56,7 @@ pub struct Streak {
     /// The measurement from which packet loss is estimated, or `None` if these probes don't provide
     /// one.
     pub packets: Option<Packets>,
-    /// The number of results, at least 1.
+    /// The number of consecutive results in this streak. Always at least 1.
     pub count: u32,
     /// The start time of the first probe in this series of identical results.
     pub since: Wall,

@@ -48,7 +48,7 @@ macro_rules! index_types {
 index_types! {
     /// The index of an agent, in fleet file order. Agents that have left the fleet come last.
     AgentNo,
-    /// The index of a target, in order of name.
+    /// The index of a target in the list of targets, which is sorted by name.
     TargetNo,
     /// The index of a row (an agent-target pair), ordered by target and then by agent.
     RowNo,
@@ -61,8 +61,8 @@ pub struct FleetLayout {
     pub agents: Vec<AgentNo>,
     pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
-    /// For each agent, the agent-target pair indices of its current anchors, which are the targets
-    /// used to test its uplink.
+    /// For each agent, the targets that currently test its uplink (its anchors), as indices of
+    /// agent-target pairs.
     pub anchors: Vec<Vec<RowNo>>,
     /// The history of each agent's anchors (the targets used to test its uplink). Each entry is a
     /// period and the agent-target pairs that served as anchors during it.
@@ -120,8 +120,8 @@ impl FleetLayout {
     }
 
     /// Adds a row (an agent-target pair) for `target`. All rows of one target must be added
-    /// consecutively. The first row also adds the target itself, with the group and host that it
-    /// had at time `at`.
+    /// consecutively. Adding the first row also registers the target, with the group and host that
+    /// it had at time `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.label) {

@@ -22,10 +22,10 @@ use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// The number of probe intervals without a result after which a target is stale for that agent.
+/// An agent's latest result for a target is considered stale after this many probe intervals.
 const STALE_INTERVALS: u32 = 3;
-/// The minimum time without a result before a target is stale, so that targets with short intervals
-/// keep their state across a reconnect.
+/// Minimum time without a result before a target's state is considered stale. This lets targets
+/// with short probe intervals keep their state while an agent reconnects.
 const STALE_MIN: Duration = Duration::from_secs(2);
 
 /// If probing of a target stops and restarts within this time, the agent is assumed to have merely
@@ -71,7 +71,7 @@ pub struct RowTimeline {
 }
 
 /// Returns how long a target that is probed every `interval` may go without a new result before its
-/// state is considered out of date (stale).
+/// state is considered stale.
 pub fn stale_after(interval: Duration) -> Duration {
     (interval * STALE_INTERVALS).max(STALE_MIN)
 }
@@ -165,9 +165,8 @@ impl RowTimeline {
 
     /// Records that the target is probed every `interval`, starting at `at`.
     ///
-    /// The target's state carries over if probing is `resumed` after a restart, or if only the
-    /// target's settings or name have changed. Even then, the state becomes stale if the last
-    /// result is too old.
+    /// The target keeps its state if probing is `resumed` after a restart, or if only its settings
+    /// or name have changed. Even then, the state is marked as stale if the last result is too old.
     pub fn start_probing(&mut self, at: Wall, interval: Duration, resumed: bool) {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN
@@ -206,8 +205,8 @@ impl RowTimeline {
         self.changed = true;
     }
 
-    /// If the agent is currently scheduled to probe the target, records that this period ends at
-    /// `end`.
+    /// Ends the current period of scheduled probing at `end`. Does nothing if the agent is not
+    /// scheduled to probe the target.
     fn close_schedule(&mut self, end: Wall) {
         if let Some(from) = self.scheduled_from.take() {
             let from = from.max(self.window.from);
@@ -303,7 +302,7 @@ impl RowTimeline {
         }
         for span in &mut self.scheduled {
             for at in [&mut span.from, &mut span.until] {
-                // Don't shift the sentinel value of an open-ended period.
+                // Don't shift `Wall(u64::MAX)`, which marks a period that has not ended.
                 if *at < Wall(u64::MAX) {
                     shift(at);
                 }
@@ -322,8 +321,8 @@ impl RowTimeline {
         last.after(self.interval)
     }
 
-    /// Returns the finished timeline. If the target is still scheduled to be probed, that period is
-    /// extended to the end of the timeline's window.
+    /// Returns the finished timeline. If the target is still being probed, the current probing
+    /// period is extended to the end of the timeline's window.
     pub fn finish(mut self) -> Timeline {
         self.close_schedule(self.window.until);
         Timeline { changes: self.changes, scheduled: self.scheduled }
@@ -372,8 +371,8 @@ impl RowTimeline {
     }
 }
 
-/// Removes the parts of `spans` that lie after `at`, as is needed after the clock was set back. An
-/// open-ended span that starts at or before `at` stays open.
+/// Removes the parts of `spans` that lie after `at`. This is used when the clock has been set back.
+/// An open-ended span that starts at or before `at` stays open.
 fn truncate_spans(spans: &mut Vec<Span>, at: Wall) {
     spans.retain(|span| span.from <= at);
     for span in spans {

@@ -30,12 +30,12 @@ pub(crate) use records::SiteRecords;
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
-/// The minimum duration for which a disconnection or a pause in probing counts as an outage without
-/// further evidence. An outage shorter than this is also merged into an adjacent outage, if there
-/// is one.
+/// How long a disconnection or a pause in probing must last to count as an outage without further
+/// evidence. This is also the length below which an outage is merged into an adjacent outage, if
+/// there is one.
 pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
-/// The time limit for an ordinary restart of an agent. If the agent is stopped for this long or
-/// longer, that counts as an outage.
+/// An agent that is stopped for at least this long is considered to have had an outage, rather than
+/// an ordinary restart.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
 
 words! {
@@ -117,22 +117,22 @@ pub(crate) struct Absence {
     /// The period of the disconnection. It ends at the reconnection, or at [`ONGOING`] if there has
     /// been none.
     pub span: Span,
-    /// Whether this period began with the loss of a connection. If `false`, it began when the
+    /// `true` if this period began when the connection was lost, or `false` if it began when the
     /// manager started.
     pub follows_contact: bool,
-    /// Whether the disconnection is blamed on the site for lack of another explanation. This is the
-    /// case if the manager was reachable, and the agent's records show neither a cause nor a
-    /// working internet connection.
+    /// Whether the disconnection is assumed to be an outage at the agent's location, for lack of
+    /// another explanation. This is the case if the manager was reachable, and the agent's records
+    /// show neither a cause nor a working internet connection.
     pub is_unexplained: bool,
 }
 
-/// What the manager knows about a site in addition to the agent's records.
+/// What the manager knows about an agent's location, beyond what is in the agent's own records.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
-    /// The current time (as of this struct's creation) if the agent is connected, or `None` if it
-    /// is disconnected.
+    /// The time at which this struct was created, if the agent was connected then. `None` if it was
+    /// disconnected.
     pub connected_at: Option<Wall>,
     /// The periods in which the agent had anchors (targets used to test its uplink).
     pub anchored: Vec<Span>,
@@ -141,8 +141,8 @@ pub(crate) struct SiteContext {
 }
 
 impl SiteContext {
-    /// Discards the agent's ongoing disconnection if it is explained by the manager's own network
-    /// outage, which began at `since`.
+    /// Discards the agent's ongoing disconnection if it can be blamed on an outage of the manager's
+    /// own network. `since` is the start of that outage.
     pub fn excuse_disconnection(&mut self, since: Wall) {
         self.absences.retain(|absence| {
             absence.span.until != ONGOING || absence.span.from.after(SIGNIFICANT) < since
@@ -161,8 +161,8 @@ pub(crate) struct SiteTimeline {
 }
 
 impl SiteTimeline {
-    /// Builds a site's timeline as of `now`. `histories` holds the records of each machine that has
-    /// used the agent's name.
+    /// Builds the availability timeline of an agent's location as of `now`. `histories` holds the
+    /// records of each machine that has used the agent's name.
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 

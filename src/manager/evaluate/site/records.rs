@@ -21,8 +21,8 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 /// How long a host may take to start the agent after booting. Any further delay counts as an outage
 /// of the agent.
 const BOOT_MAX: Duration = Duration::from_secs(300);
-/// How long after the agent's last record a network fault is still assumed to be ongoing. During a
-/// fault, the agent writes a record about it more often than this.
+/// How long after the agent's last record a network fault is still assumed to be ongoing. While a
+/// fault lasts, the agent repeats its record of the fault at shorter intervals than this.
 const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// What an agent's stored records show about the availability of its site (the agent's location).
@@ -42,17 +42,17 @@ pub(crate) struct SiteRecords {
 #[derive(Debug, Clone, Default)]
 struct Run {
     epoch: Epoch,
-    /// The times of the first and the last known record from this run of the agent.
+    /// The time of the first known record from this run of the agent.
     first: Wall,
     last: Wall,
     /// Whether the run's `start` record has been read. If so, `first` is the time at which the
     /// agent started.
     has_start: bool,
     has_results: bool,
-    /// The host's boot ID, which is empty on systems without one, and the time of the boot.
+    /// The host's boot ID and boot time. The ID is empty on systems that don't provide one.
     boot: Option<(String, Wall)>,
-    /// The probe interval and number of targets with which the agent resumed probing when this
-    /// process started, or `None` if it had no targets to resume.
+    /// The probe interval and the number of targets that the agent resumed probing at startup, or
+    /// `None` if it had no targets to resume.
     resumed: Option<Schedule>,
     /// The number of records that were lost after the last known record.
     lost_count: u64,
@@ -78,8 +78,8 @@ struct ExcusedPeriod {
 }
 
 impl SiteRecords {
-    /// Adds a run of the agent that ended at time `last`, before the period whose records are being
-    /// read.
+    /// Adds a run of the agent that ended before the period being read. `last` is when the run
+    /// ended.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
@@ -111,7 +111,7 @@ impl SiteRecords {
         run.first = run.first.min(at);
         run.last = run.last.max(at);
 
-        // The offset that converts the timestamps inside the record to the manager's clock.
+        // Compute the offset that converts the record's other timestamps to the manager's clock.
         let offset_ms = at.0 as i64 - record.at.0 as i64;
         match &record.body {
             Body::Result(_) => run.has_results = true,
@@ -154,8 +154,8 @@ impl SiteRecords {
         }
     }
 
-    /// Returns the periods in which failures didn't count against their targets, because the
-    /// agent's network seemed to be down.
+    /// Returns the periods in which failed probes were attributed to the agent's network rather
+    /// than to their targets.
     pub(super) fn excused_periods(&self) -> impl Iterator<Item = Span> {
         let periods = self.excused.iter();
         periods.map(|period| Span { from: period.first, until: period.last.after(period.interval) })
@@ -279,8 +279,8 @@ impl Run {
         has_rebooted.then_some(*booted_at)
     }
 
-    /// Returns the outages that account for the gap between the agent stopping at `stopped_at` and
-    /// starting its `next` run.
+    /// Returns the outages that explain why the agent was not running between `stopped_at` and the
+    /// start of its `next` run.
     fn gap_outages(&self, stopped_at: Wall, next: &Run) -> Vec<SiteOutage> {
         let gap = Span { from: stopped_at, until: next.first };
         if gap.until.since(gap.from) < RESTART_MAX {

@@ -25,12 +25,13 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// An outage of an agent's uplink or of a dependency. While it lasts, the targets that rely on the
-/// uplink or dependency are not considered down if they fail.
+/// An outage of an agent's uplink, or of a target that others depend on. While it lasts, failures
+/// of the dependent targets don't count as downtime.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
-    /// The estimated time at which the failed uplink or dependency last responded to a probe. If a
-    /// target that relies on it goes down after this time, the uplink or dependency is blamed.
+    /// The estimated time at which the uplink or dependency last responded before its outage. If a
+    /// target that relies on it goes down after this time, the failure is attributed to that
+    /// outage.
     pub last_answer: Wall,
     pub span: Span,
 }
@@ -104,14 +105,14 @@ pub fn suppressed(
         let Rules { interval, down_after, .. } = rules.at(period.from);
         let min_outage = interval.saturating_mul(*down_after);
 
-        // When the most recent uplink or dependency outage ended, among those that overlap this
-        // outage of the target.
+        // The end of the latest uplink or dependency outage found so far that overlaps the target's
+        // outage.
         let mut cause_end: Option<Wall> = None;
         let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
-            // If the target went down after the last successful probe of the uplink or dependency,
-            // suppress its outage from the start. The uplink or dependency had probably failed
-            // already, but had not been probed again yet.
+            // If the target went down after the last successful probe of its uplink or dependency,
+            // suppress the target's outage from its start. The uplink or dependency was probably
+            // down already, and its next probe just hadn't run yet.
             let started_with_cause = cause_end.is_none() && *last_answer < period.from;
             let from = if started_with_cause { period.from } else { span.from.max(period.from) };
             if from >= period.until || from > now {

@@ -93,7 +93,8 @@ impl Timeline {
         self.changes.iter().zip(ends).map(|(&(from, state), until)| (Span { from, until }, state))
     }
 
-    /// Returns the last observed state (up, slow or down) and when it began, ignoring gaps.
+    /// Returns the last observed state (up, slow or down) and when it began. Periods in any other
+    /// state are ignored.
     pub fn latest(&self) -> Option<(State, Wall)> {
         let mut known =
             self.changes.iter().rev().filter(|(_, state)| state.is_responding().is_some());
@@ -118,9 +119,9 @@ impl Timeline {
 
     /// Returns when the target started flapping, or `None` if it is not flapping at `now`.
     ///
-    /// The stable period that ends flapping is as long as the time spanned by the last
-    /// `FLAP_TRANSITIONS` switches between up and down. For example, if those switches spanned two
-    /// minutes, flapping ends two minutes after the last one.
+    /// Flapping ends once the target has been stable for as long as its last `FLAP_TRANSITIONS`
+    /// switches between up and down took. For example, if those switches spanned two minutes,
+    /// flapping ends two minutes after the last one.
     pub fn flapping(&self, now: Wall) -> Option<Wall> {
         if self.changes.len() < FLAP_TRANSITIONS {
             return None;

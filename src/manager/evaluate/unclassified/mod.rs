@@ -41,8 +41,9 @@ struct Waiting<K, T> {
     /// Whether this failure may have been caused by a brief network outage. If so, neither the
     /// target nor the agent's network is blamed for it until the target's next result arrives.
     is_doubted: bool,
-    /// Whether the same target has an earlier failure that is marked `is_doubted`. If so, both
-    /// failures are attributed to the same cause: either the target or the agent's network.
+    /// Whether this failure follows a failure of the same target that may be due to a brief network
+    /// outage (`is_doubted`). If so, both are attributed to the same cause: either the target or
+    /// the agent's network.
     is_next: bool,
 
     /// Whether the agent's network was working during the probe, or `None` if that is not known
@@ -52,8 +53,8 @@ struct Waiting<K, T> {
 }
 
 impl<K, T> Waiting<K, T> {
-    /// Returns whether this failure can't be classified until another host responds and so proves
-    /// that the agent's network was working.
+    /// Returns whether classifying this failure has to wait for a response from another host, which
+    /// would prove that the agent's network was working.
     ///
     /// Returns `false` if the cause is already known, or if the target's next result will decide
     /// it.
@@ -65,10 +66,12 @@ impl<K, T> Waiting<K, T> {
 /// The state of the agent's connectivity to one address scope, such as the LAN or the internet.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
-    /// The start time of the latest probe that got a response from this address scope or a more
-    /// distant one. For example, a response from the internet also shows that the LAN works.
+    /// The start time of the latest probe that got a response from this address scope, such as the
+    /// LAN, or from beyond it. For example, a response from the internet also shows that the LAN
+    /// works.
     heard: Option<Mono>,
-    /// When connectivity to this address scope was lost, or `None` if it is not known to be down.
+    /// When the agent lost connectivity to this address scope (such as the LAN or the internet), or
+    /// `None` if no loss is known.
     fails: Option<Mono>,
     /// Failures of probes that started before this time may have been caused by a network outage.
     doubted_until: Mono,
@@ -77,8 +80,9 @@ struct Route {
 /// What is known about the state of the agent's network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NetworkState {
-    /// When the agent's network failed, or `None` if it is not considered down. If several address
-    /// scopes are unreachable, this is the earliest of their failure times.
+    /// When the agent's network failed, or `None` if it is not considered down. If several parts of
+    /// the network are unreachable, such as the LAN and the internet, this is when the first one
+    /// failed.
     pub fails: Option<Mono>,
     /// Whether the cause of any failed probe is still undecided. A failure is attributed to its
     /// target only once another host has responded, which shows that the agent's network works.
@@ -92,8 +96,8 @@ pub struct NetworkState {
 /// and `T` is a probe result.
 #[derive(Debug)]
 pub struct Network<K, T> {
-    /// The state of the route to each address scope, nearest first: this host, private networks and
-    /// the internet.
+    /// The agent's connectivity to this host, to private networks and to the internet, in that
+    /// order.
     ways: [Route; 3],
     /// The unanswered probes, oldest first, that are buffered until it is known whether the target
     /// or the agent's network is at fault.
@@ -139,9 +143,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // A network outage may have just ended, and could have caused any failure up to now.
-            // Record this for every address scope (this host, the LAN and the internet), whichever
-            // one the answer came from.
+            // A network outage may have just ended, so treat every failure up to now as possibly
+            // caused by it. Do this for all address scopes (this host, the LAN and the internet),
+            // whichever one the response came from.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
@@ -191,8 +195,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first) {
-                // Hosts in this address scope are reachable, so move on to the next, more distant
-                // scope.
+                // Hosts at this distance are reachable, so check the next address scope. The order
+                // is this host, private networks, then the internet.
                 continue;
             }
             let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -262,8 +266,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.iter().any(|waiting| waiting.silence.target == *target)
     }
 
-    /// Returns whether any failed probe is still unclassified because no other host has responded
-    /// yet to show that the agent's network works.
+    /// Returns whether any failed probe can't be classified until another host responds and so
+    /// proves that the agent's network works.
     pub fn is_open(&self) -> bool {
         self.waiting.iter().any(Waiting::is_open)
     }

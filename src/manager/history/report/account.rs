@@ -1,5 +1,5 @@
-//! Computes a report's details from the history: the causes of unobserved time, partial outages,
-//! maintenance, and the agents whose results are missing.
+//! Computes a report's details from the history: why a target's state was unknown at times, partial
+//! outages, maintenance, and the agents whose results are missing.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -26,8 +26,8 @@ const STORED_WITHIN: Duration = Duration::from_secs(120);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PendingAgent {
     pub name: Name,
-    /// The time up to which the agent has delivered its records. It is `None` if the history files
-    /// that the report read contain no records from the agent.
+    /// The time up to which the agent has delivered its records, or `None` if none of its records
+    /// were found in the files read for this report.
     pub delivered_until: Option<Wall>,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct PartialOutage {
     pub target: Name,
     pub agent: Name,
     pub span: Span,
-    /// The failure, if known. Its text is untrusted and not escaped.
+    /// The cause of the outage, if known. Its text is untrusted and not escaped.
     pub cause: Option<Failure>,
 }
 
@@ -46,19 +46,19 @@ pub(super) struct PartialOutage {
 pub(super) struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
-    /// When the maintenance window was added to the fleet file, if it was added after this
-    /// occurrence began. Otherwise `None`.
+    /// When the maintenance window was added to the fleet file, or `None` if it was added before
+    /// this occurrence began.
     pub entered_afterwards: Option<Wall>,
     /// The maintenance window's comment, as plain text. It must be escaped before it is displayed.
     pub comment: Option<String>,
     /// The targets in the report that this maintenance window applies to.
     pub targets: Vec<Name>,
-    /// The downtime within the window, summed over `targets`.
+    /// The downtime during this maintenance window, summed over `targets`.
     pub down_ms: u64,
 }
 
-/// Computes the details of a report for the selected targets and period. Targets are identified by
-/// their unique names in the catalogue (the history of changes to the fleet).
+/// Computes the details of a report for the selected targets and period. Each target is identified
+/// by a name that is unique among all current and former targets.
 pub(super) struct Accountant<'w> {
     past: &'w HistoryWindow<ProbeCounts>,
     part: &'w Selection,
@@ -99,8 +99,8 @@ impl<'w> Accountant<'w> {
             stats.time.merge(&target.ledger.totals(span));
         }
 
-        // Compute how much time was excluded from the uptime by maintenance windows that were added
-        // retroactively.
+        // Compute how much time retroactive maintenance windows exclude from the uptime
+        // calculation.
         let scoped = &self.past.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
         let timely = excluding
@@ -149,7 +149,8 @@ impl<'w> Accountant<'w> {
         self.past.changes(target, agent, self.past.scope.window.from, self.part)
     }
 
-    /// Returns the possible causes of a target's unobserved time, the most certain first.
+    /// Returns the possible reasons why a target's state was unknown at times, the most certain
+    /// first.
     fn explanations(&self, target: &Name) -> Vec<Explanation> {
         let line = self.site_outages(target, &[SiteCause::Lan, SiteCause::Line]);
         let known = [
@@ -167,18 +168,18 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // If the agent was running during a site outage of unknown cause, attribute its
-            // inconclusive results to its internet connection (`Line`). The results are
-            // inconclusive because the agent itself blamed its network for the failed probes.
+            // During an outage of unknown cause at the agent's site, a running agent reports
+            // inconclusive results because it suspects its own network. Attribute those results to
+            // its internet connection (`Line`).
             explanation(
                 UnobservedCause::Line,
                 unknown.clone().without(&stopped),
                 Some(State::Unknown),
             ),
         ]);
-        // Extend each outage of the agent's location by a margin. The resulting gap in a target's
-        // results is longer than the outage itself, because it runs from the last probe before the
-        // outage to the first one after it.
+        // Extend each outage at the agent's location by a margin. An outage leaves a gap in the
+        // target's results that is longer than the outage itself, because the gap runs from the
+        // last probe before it to the first probe after it.
         let margin = self.margin(target);
         for (cause, periods) in &known {
             explanations.push(explanation(*cause, widened(periods, margin), None));
@@ -192,8 +193,8 @@ impl<'w> Accountant<'w> {
     }
 
     /// Returns the time tolerance for matching a target's results to other events, such as an
-    /// outage at the agent's location. It equals the age at which the target's latest result
-    /// becomes stale.
+    /// outage at the agent's location. The tolerance is the time it takes for one of the target's
+    /// results to become stale.
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -201,8 +202,9 @@ impl<'w> Accountant<'w> {
         stale_after(interval.unwrap_or_default())
     }
 
-    /// Returns the periods in which the site of an agent assigned to the target was down due to one
-    /// of `causes`.
+    /// Returns the periods in which any of the target's agents had a site outage with one of the
+    /// given `causes`. Only periods in which that agent was expected to probe the target are
+    /// included.
     fn site_outages(&self, target: &Name, causes: &[SiteCause]) -> Spans {
         let mut periods = Vec::new();
         for agent in self.past.agents_of(target) {
@@ -284,8 +286,8 @@ impl<'w> Accountant<'w> {
         pending
     }
 
-    /// Returns the periods in which one of `targets` was down for an agent but up overall, oldest
-    /// first.
+    /// Returns the periods in which a target in `targets` was up overall, but down as seen by one
+    /// of its agents. The oldest period comes first.
     pub fn all_partial_outages(&self, targets: &[TargetReport]) -> Vec<PartialOutage> {
         let mut outages = Vec::new();
         for target in targets {

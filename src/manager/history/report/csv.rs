@@ -94,10 +94,11 @@ fn cell(value: Value<'_>) -> String {
     }
 }
 
-/// Quotes text, and puts an apostrophe before anything that could start a formula.
+/// Quotes `text` as a CSV cell, and inserts an apostrophe before anything that could start a
+/// spreadsheet formula.
 ///
-/// A spreadsheet that expects semicolons ignores the quotes and splits the text at any semicolon,
-/// so a formula could also start there.
+/// A formula can also start after a separator within the text. For example, a spreadsheet that
+/// expects semicolons ignores the quotes and splits the text at every semicolon.
 fn text_cell(text: &str) -> String {
     let mut out = String::from('"');
     let mut may_start_cell = true;

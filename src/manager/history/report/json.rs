@@ -55,7 +55,8 @@ impl Report {
         o.objects("agents", &target.agents, |o, (agent, stats)| self.write_stats(o, agent, stats));
     }
 
-    /// Writes the statistics of a target, a group or a tag, including the breakdown of its time.
+    /// Writes the statistics of a target, a group or a tag, including its up, down, excluded and
+    /// unobserved time.
     fn write_totals(&self, o: &mut Object<'_>, name: &Name, stats: &ReportStats) {
         self.write_stats(o, name, stats);
         o.u64("up_ms", stats.time.up_ms)

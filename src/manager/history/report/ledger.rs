@@ -1,4 +1,4 @@
-//! Accounts for every millisecond of a target's existence within a report's period.
+//! Accounts for every millisecond of a report's period during which a target existed.
 //!
 //! Each moment is in exactly one category, so the parts always add up to the whole. The first
 //! matching row determines the category:
@@ -8,9 +8,9 @@
 //! | a maintenance window with `exclude` applies | excluded |
 //! | the target is up or slow | up |
 //! | the target is down | down |
-//! | a target that it depends on is down | unobserved, behind a failed dependency |
-//! | an [`Explanation`] covers the moment | unobserved, with the cause of the first one that does |
-//! | none of the above | unobserved, not checkable |
+//! | a target that it depends on is down | unobserved, because a dependency failed |
+//! | an [`Explanation`] covers the moment | unobserved, with the cause from the first such explanation |
+//! | none of the above | unobserved, because the target could not be checked |
 
 use crate::base::keyword::words;
 use crate::manager::evaluate::health::State;
@@ -22,7 +22,7 @@ use crate::model::stats::Spans;
 words! {
     /// The reason why a target's state is unknown.
     pub enum UnobservedCause {
-        /// The internet connection or the LAN of the agent's site was down.
+        /// The agent's LAN or internet connection was down.
         Line = "line",
         Host = "host",
         Agent = "agent",
@@ -91,7 +91,7 @@ impl TimeTotals {
     }
 }
 
-/// A target's time, divided into periods of uptime, downtime, excluded time and unobserved time.
+/// A target's history, divided into periods of uptime, downtime, excluded time and unobserved time.
 /// The periods are sorted and don't overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Ledger(Vec<(Span, TimeUse)>);

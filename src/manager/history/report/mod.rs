@@ -4,10 +4,10 @@
 //! A report covers the targets that existed during its window. Each is listed under the group that
 //! it belonged to at the time.
 //!
-//! A target's probe statistics are summed over all its agents. Only the part of the window in which
-//! an agent was scheduled to probe the target counts. Gaps without results lower `observed`, the
-//! share of that time in which the target's state was known, and affect nothing else. Outages come
-//! from the target's timeline, as they do in the live view.
+//! A target's probe statistics are summed over all its agents. They cover only the part of the
+//! window in which an agent was scheduled to probe the target. `observed` is the share of that time
+//! in which the target's state was known. Gaps without results lower `observed`, but affect nothing
+//! else. Outages come from the target's timeline, as they do in the live view.
 //!
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
@@ -52,8 +52,8 @@ pub struct ReportStats {
     /// The total time during which probing was scheduled, not counting maintenance that is excluded
     /// from uptime.
     pub scheduled_ms: u64,
-    /// How long the targets existed, split into up, down, excluded and unobserved time. All zero in
-    /// per-agent statistics.
+    /// The total time for which the targets existed, split into up, down, excluded and unobserved
+    /// time. All of these are zero in per-agent statistics.
     pub(crate) time: TimeTotals,
     /// The time excluded from uptime by maintenance windows that were added retroactively.
     pub(crate) excluded_afterwards_ms: u64,
@@ -116,8 +116,8 @@ impl ProbeCounts {
 }
 
 impl ReportStats {
-    /// Returns the fraction of the scheduled probing time during which the target's state was
-    /// known.
+    /// Returns the time in which the target's state was known, as a fraction of the time in which
+    /// it was scheduled to be probed.
     fn observed(&self) -> Ratio {
         Ratio(self.uptime.known_ms, self.scheduled_ms)
     }
@@ -171,8 +171,8 @@ pub struct Report {
     pub outages: Vec<Outage>,
     /// The availability and the outages of each agent's site.
     pub(crate) sites: Vec<SiteReport>,
-    /// Agents with deleted records in the report's window, each with the time of its oldest
-    /// remaining record.
+    /// The agents for which some records in the report's period have been deleted. Each is paired
+    /// with the time of its oldest remaining record.
     pub deleted: Vec<(Name, Wall)>,
     /// The failures that only some of a target's agents saw, oldest first.
     partial_outages: Vec<PartialOutage>,
@@ -191,8 +191,8 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
     build(data, fleet, request, &Selection::default())
 }
 
-/// Builds a report on the targets, groups and agents that `selection` selects, from the histories in the
-/// data directory `data`.
+/// Builds a report on the targets, groups and agents in `selection`, from the histories in the data
+/// directory.
 pub(crate) fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
@@ -223,9 +223,9 @@ pub(crate) fn build(
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
     let mut sites = past.sites(window, selection, evaluated_at);
     sites.retain(|site| {
-        // When selecting by group, use the groups that the site's agent belonged to during the
-        // report's period. An agent that is in the group now may have been at another customer's
-        // location back then.
+        // When selecting by group, use the agent's group membership during the report's period, not
+        // its current one. An agent that is in the group now may have been at another customer's
+        // location at the time.
         let is_selected = if selection.has_only_groups() {
             catalogue.was_member(selection, &site.name, window)
         } else {
@@ -263,9 +263,9 @@ impl Report {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
-            // Unobserved time counts as downtime, so add it to the denominator. Per-agent
-            // statistics don't track unobserved time, so make the denominator at least the time for
-            // which the agent was scheduled to probe.
+            // Count unobserved time as downtime by adding it to the denominator. Per-agent
+            // statistics don't track unobserved time, so use the agent's scheduled probing time as
+            // a lower bound.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
@@ -296,8 +296,8 @@ impl Report {
         self
     }
 
-    /// Returns the fraction of connections from the agent `site` that lost a packet, across all
-    /// targets in the report.
+    /// Returns the fraction of an agent's connections that lost a packet, across all targets in the
+    /// report. `site` is the agent's name.
     pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
@@ -327,9 +327,8 @@ fn target_report(
     }
     let existed = past.existed(label, selection);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
-    // A target that no manager has loaded from the fleet file yet is treated as having been added
-    // at the current time. If the report ends at the current time, include the target even though
-    // it has no history.
+    // If no manager has loaded the target from the fleet file yet, it counts as added just now.
+    // Include it in a report that ends now, even though it has no history.
     let is_new = target.added() == window.until;
     if existed.is_empty() && !is_migrated && !is_new {
         return None;
@@ -444,8 +443,8 @@ fn make_names_unique(targets: &mut [TargetReport]) {
     let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
     for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
         if taken.contains(&target.name) {
-            // Prefer the target's label (its unique name in the catalogue), because users can pass
-            // the label on the command line to select the target.
+            // Prefer the target's unique `label`, because users can pass it on the command line to
+            // select the target.
             let is_label_usable =
                 target.label.as_str().starts_with(&format!("{}.former", target.name))
                     && !taken.contains(&target.label);

@@ -83,7 +83,7 @@ impl ReportRequest {
         ReportRequest { customer, ..self }
     }
 
-    /// Returns whether the request is for a month that is not over.
+    /// Returns whether the request is for a calendar month that has not ended yet.
     pub(super) fn is_month_open(&self) -> bool {
         self.month.is_some_and(|month| self.period.until < month.next().start(&self.zone))
     }

@@ -186,7 +186,7 @@ impl Report {
         following_table(["SITE", "UPTIME", "OUTAGES", "LONGEST", "PACKET LOSS"], rows)
     }
 
-    /// Formats a table of the outages at all agents' sites, newest first.
+    /// Formats a table of the outages at all agent locations, newest first.
     fn site_outage_table(&self) -> String {
         let mut rows = Vec::new();
         for (site, outage) in newest_outages(&self.sites) {

@@ -23,8 +23,8 @@ const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// The period that starts when the first of the targets became unobserved, and ends when all of
-    /// them were observed again.
+    /// The period from when the first target became unobserved until all of the targets were
+    /// observed again.
     pub span: Span,
     pub cause: UnobservedCause,
     pub targets: BTreeSet<&'r str>,

@@ -48,22 +48,22 @@ const AWAITED: u64 = u64::MAX;
 /// seconds. This limits how far a delayed keepalive can shift the estimated boot time.
 const MAX_DRIFT_DIVISOR: i64 = 3_000;
 
-/// How far the agent's clock was ahead of the manager's, from record `seq` on.
+/// The offset of the agent's clock from the manager's. It applies to record `seq` and later
+/// records.
 #[derive(Debug, Clone, Copy)]
 struct Offset {
     seq: u64,
     ahead_ms: i64,
-    /// Whether this clock offset was computed from a [`BootTime`] that was estimated rather than
-    /// measured.
+    /// Whether this clock offset is based on an estimated [`BootTime`] rather than a measured one.
     is_estimate: bool,
 }
 
-/// The time at which a host booted, on the manager's clock.
+/// The time at which an agent's host booted, according to the manager's clock.
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
     /// Whether the boot time is only an estimate. The estimate assumes that the host rebooted right
-    /// after the last record of this boot: it is the time of the next boot minus the uptime at that
+    /// after this boot's last record, so it is the time of the next boot minus the uptime at that
     /// record.
     is_estimate: bool,
 }
@@ -85,8 +85,8 @@ impl Clocks {
             runs.entry(epoch).or_default().push(offset);
         }
 
-        // Use the latest clock offset only if it was measured on this machine, and not on another
-        // one with the same agent name.
+        // Use the latest clock offset only if it was measured for this agent ID. It may come from
+        // another machine that used the same agent name.
         let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
         let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
         Clocks { runs, default_ahead_ms }
@@ -156,8 +156,8 @@ impl ClockSetting {
         Some(self.base_ms.saturating_sub(self.ahead_ms?))
     }
 
-    /// Returns the time of the first record to which this `ClockSetting` applies, in Unix
-    /// milliseconds. `booted_ms` is when the agent's host booted.
+    /// Returns the time, in Unix milliseconds, of the first record that was written under this
+    /// clock setting. `booted_ms` is when the agent's host booted.
     fn first_record_ms(&self, booted_ms: i64) -> Option<i64> {
         self.up_ms.map(|(first, _)| booted_ms.saturating_add(signed(first)))
     }
@@ -179,9 +179,9 @@ impl AgentState {
             self.announced_epochs.clear();
         }
 
-        // The two readings of the manager's clock only give a range for the agent's clock offset,
-        // and on a slow link that range is wide. Use the first of these that lies within it: the
-        // previous offset, zero, or the midpoint.
+        // The two readings of the manager's clock only narrow the agent's clock offset down to a
+        // range, which is wide on a slow link. Keep the previous offset if it is in that range.
+        // Otherwise use zero if that is in range, or else the range's midpoint.
         let min_ms = diff_ms(at, between[1]);
         let max_ms = diff_ms(at, between[0]);
         let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
@@ -189,11 +189,11 @@ impl AgentState {
         self.clock_offset_ms = Some(likely.unwrap_or(min_ms / 2 + max_ms / 2));
     }
 
-    /// Updates the estimated boot time of the agent's host, using the wall time and uptime from one
-    /// of the agent's keepalive messages.
+    /// Updates the estimated boot time of the agent's host, using the wall time and uptime from a
+    /// keepalive message.
     ///
     /// `current` identifies the agent's current run. `is_first` is true for the first keepalive of
-    /// a session. In that case, the boot time is corrected by the clock offset that
+    /// a session, in which case the estimate uses the clock offset that
     /// [`AgentState::record_hello`] has just measured.
     pub fn compare_clocks(
         &mut self,
@@ -245,9 +245,9 @@ impl AgentState {
     /// keepalive.
     ///
     /// A delayed keepalive makes the boot appear later than it was, so a forward shift is limited
-    /// to plausible clock drift. The limit doesn't apply if the agent's and the manager's wall
-    /// clocks agree. In that case the keepalive was not delayed; instead, the host was suspended,
-    /// and its uptime did not advance meanwhile.
+    /// to what clock drift could explain. There is no limit if the keepalive's timestamp agrees
+    /// with the manager's clock, which shows that it was not delayed. The shift then means that the
+    /// host was suspended, and that its uptime stood still meanwhile.
     fn boot_time_shift(&self, previous_ms: i64, at: Wall, up_ms: u64, now: Wall) -> i64 {
         let shift_ms = diff_ms(now, Wall(up_ms)).saturating_sub(previous_ms);
         if is_near(diff_ms(at, now), 0) {
@@ -278,11 +278,11 @@ impl AgentState {
         }
     }
 
-    /// Stores a clock offset that was measured from a keepalive, in two cases:
+    /// Stores a clock offset that was measured from a keepalive, if either of these holds:
     ///
-    /// - It is the first measurement since the agent's host booted.
-    /// - It implies a different boot time than the stored offset does. The new offset then applies
-    ///   from record `next_seq` on.
+    /// - This is the first measurement since the agent's host booted.
+    /// - The measured and the stored offset imply different boot times. The measured offset then
+    ///   applies from record `next_seq` on.
     fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
         match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
@@ -391,9 +391,9 @@ impl AgentState {
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // If this same record was already received under another epoch, remove the `ClockSetting`
-        // that was created from it, so that it doesn't shift that epoch's timestamps. This can
-        // happen if the agent was restored from a snapshot while the manager's disk was failing.
+        // This record may already have been received under another epoch, if the agent was restored
+        // from a snapshot while the manager's disk was failing. Remove the `ClockSetting` that was
+        // created then, so that it doesn't shift the other epoch's timestamps.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -415,10 +415,9 @@ impl AgentState {
             }
         }
         if self.clock_sets.is_empty() {
-            // This is the agent's first `ClockSetting`, so its earlier runs have none. Give those
-            // runs a fixed offset of zero, unless they already have a fixed offset. Otherwise they
-            // would use the current clock offset, and their timestamps would shift whenever it
-            // changes.
+            // This is the agent's first `ClockSetting`, so its earlier runs have none. Fix their
+            // clock offset at zero, unless it is already fixed. Otherwise they would use the
+            // current offset, and their timestamps would shift whenever it changes.
             self.otherwise_ms.get_or_insert(0);
         }
 
@@ -460,11 +459,11 @@ impl AgentState {
     /// Computes the clock offset of every `ClockSetting`, in record order.
     ///
     /// Each offset depends on when the agent's host booted. If the agent sent no keepalives between
-    /// one boot and the next, the earlier boot time is estimated from the later one. Boots are
-    /// therefore processed from newest to oldest.
+    /// two reboots, the earlier boot time is estimated from the later one. Boots are therefore
+    /// processed from newest to oldest.
     fn offsets(&self) -> impl Iterator<Item = (Epoch, Offset)> {
         let mut by_boot = Vec::new();
-        // The time of the first record from the host's following boot, in Unix milliseconds on the
+        // The time of the first record after the host's next reboot, in Unix milliseconds on the
         // manager's clock.
         let mut next_ms: Option<i64> = None;
         let mut earlier = self.clock_sets.as_slice();
@@ -490,8 +489,8 @@ impl AgentState {
     /// Computes how far the agent's clock was ahead of the manager's during one boot of the agent's
     /// host.
     ///
-    /// The clock may have been set several times during that boot, so one offset is returned for
-    /// each setting in `boot`. If the boot time is unknown, the latest known offset is used.
+    /// Returns one offset for each entry in `boot`, because the clock may have been set several
+    /// times during the boot. If the boot time is unknown, the latest known offset is used.
     fn offsets_in_boot(
         &self,
         boot: &[ClockSetting],
@@ -501,9 +500,9 @@ impl AgentState {
         let mut booted_ms = booted.map(|booted| booted.ms);
         let mut offsets = Vec::new();
         for set in boot {
-            // Prefer the boot time that was measured for this `ClockSetting`. A single boot time
-            // may not be valid for all records since the boot: it is computed as wall time minus
-            // uptime, so it moves later each time the host is suspended.
+            // Prefer the boot time that was measured for this `ClockSetting`, because one value may
+            // not be valid for the whole boot. The boot time is computed as wall time minus uptime,
+            // so it moves later each time the host is suspended.
             booted_ms = set.booted_ms().or(booted_ms);
             let ahead_ms = ignore_small(match booted_ms {
                 Some(booted_ms) => set.base_ms.saturating_sub(booted_ms),
@@ -571,8 +570,8 @@ impl AgentState {
     }
 }
 
-/// Returns the boot id. On systems without one, returns the epoch instead, so that each run of the
-/// agent counts as a separate boot.
+/// Returns the boot ID. On systems without one, returns the ID of the agent's run (`epoch`)
+/// instead, so that each run counts as a separate boot.
 fn boot_name(boot: &str, epoch: Epoch) -> String {
     if boot.is_empty() { epoch.to_string() } else { boot.to_string() }
 }

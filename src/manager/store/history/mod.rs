@@ -56,8 +56,8 @@ pub struct History {
     /// Whether `writer` has received any records from the agent. Markers for lost records don't
     /// count, because the manager writes those itself.
     has_received: bool,
-    /// The positions of records that are safely on disk, but have not been acknowledged to the
-    /// agent yet.
+    /// The positions, as `(epoch, sequence number)`, of records that are safely on disk but have
+    /// not been acknowledged to the agent yet.
     durable: Vec<(Epoch, u64)>,
 }
 
@@ -89,13 +89,12 @@ fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())
 }
 
-/// Adds each agent run whose segments are all unreadable to `runs`, so that it keeps its ordinal
-/// number (`order`). The number is taken from the segments' file names.
+/// Registers in `runs` every agent run that has no readable segment, so that the run keeps the
+/// ordinal number (`order`) in its segments' file names.
 ///
 /// A failed write or a power cut can leave a run's first segment empty, and the index ignores such
-/// a file. With the same number, the next write uses the same file name and replaces the empty
-/// file. With a new number, readers would find the run twice, and the audit would report the copy
-/// with the empty file as missing.
+/// a file. If the run keeps its number, the next write replaces the empty file. If it got a new
+/// number, readers would find the run twice, and the audit would report the empty copy as missing.
 fn reserve_orders(runs: &mut Runs, index: &Index, agent: Id) -> Result<()> {
     for segment in list_segments(&index.dir)? {
         if !runs.contains(segment.epoch) && index.epoch(segment.epoch).is_none() {
@@ -164,7 +163,7 @@ impl History {
     }
 
     /// Returns the header for a new segment of `epoch`. The segment starts after the epoch's last
-    /// record, whether that is still stored or was deleted by the retention policy.
+    /// record, even if the retention policy has deleted that record.
     fn tail(&self, epoch: Epoch) -> SegmentHeader {
         let run = self.runs.get(epoch);
         let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
@@ -330,9 +329,8 @@ impl History {
             return;
         };
         self.runs.record_end(&durable);
-        // Queue an acknowledgement only if the writer has stored records from the agent. Otherwise
-        // it has stored only the manager's own placeholders for lost records, which need no
-        // acknowledgement.
+        // Queue an acknowledgement only if the writer has stored records from the agent. The
+        // placeholders that the manager itself writes for lost records need no acknowledgement.
         if self.has_received {
             self.durable.push((durable.epoch, durable.last));
         }
@@ -367,11 +365,11 @@ impl History {
         self.index.bytes()
     }
 
-    /// Returns the next segment whose records should be merged into summaries, or `None` once
-    /// compacted segments make up half of the history's size.
+    /// Returns the next segment to compact into summaries, or `None` once compacted segments make
+    /// up half of the history's size.
     ///
-    /// The segment is returned with a list of record ranges. Records must not be merged across the
-    /// start or end of any of these ranges.
+    /// Also returns a list of record ranges. A summary must not cross the start or end of any of
+    /// these ranges.
     pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
@@ -381,7 +379,7 @@ impl History {
 
         let mut boundaries = self.index.edges_in(segment);
         // Exclude the segment's last record from compaction. An agent that still has this record
-        // will compare checksums with us, so our copy must stay unchanged.
+        // compares its checksum with that of the manager's copy, so the copy must not change.
         boundaries
             .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
@@ -427,8 +425,8 @@ impl History {
             return Ok(self.tail(epoch));
         };
         // If the oldest segment's file is gone, assume that it ended where the next segment starts.
-        // This is only a fallback: if a segment between the two was lost, it makes those records
-        // count as deliberately deleted rather than lost.
+        // This is only a fallback, because the records of any lost segment between the two would
+        // then count as deliberately deleted.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

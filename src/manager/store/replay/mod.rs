@@ -104,8 +104,9 @@ struct Batch {
     names: NameInterner,
 }
 
-/// Starts a thread that parses the records of `period` into batches. It reuses the batches that the
-/// consumer returns through `spares`. The last item may be an error.
+/// Starts a thread that parses the records of `period` and sends them in batches to the returned
+/// channel. The last item may be an error. The consumer can hand used batches back through `spares`
+/// for reuse.
 fn read_batches<'s>(
     scope: &'s Scope<'s, '_>,
     dir: &'s Path,
@@ -197,8 +198,8 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     if until == Span::ALL.until {
         return segments.len();
     }
-    // Treat a segment as later than `until` only if both its first and last timestamps are. If the
-    // clock was set back, a segment can end earlier than it starts.
+    // Count a segment as later than `until` only if both its first and its last timestamp are
+    // later. If the clock was set back, a segment can end earlier than it starts.
     let later = segments.iter().rev().take_while(|segment| {
         let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
         times.iter().all(|at| *at > Some(until.after(SLACK)))

@@ -26,7 +26,8 @@ use crate::model::stats::charts::Series;
 use crate::model::stats::{CompactLatency, percent};
 use crate::model::{Name, Wall};
 
-/// Maximum length of displayed external text, in bytes.
+/// Maximum number of bytes to display of text from other hosts, such as an error message or a
+/// certificate's issuer.
 pub const TEXT_LEN_MAX: usize = 160;
 /// Number of recent probes that are shown as bars while there is too little history for hourly
 /// bars.
@@ -35,11 +36,10 @@ const PROBE_BARS: usize = 30;
 pub const BARS: usize = Series::Hours.size().1;
 /// Distance from the start of one hourly or daily bar to the start of the next, in pixels.
 const HISTORY_PITCH: usize = 4;
-/// Distance from the start of one bar to the start of the next when each bar shows a single probe,
-/// in pixels.
+/// Width in pixels of a bar that shows a single probe, including the gap to the next bar.
 const PROBE_PITCH: usize = 12;
-/// The minimum length of history for showing hourly uptime bars. With less, more than half of the
-/// bars would be empty, so individual probes are shown instead.
+/// Hourly uptime bars are shown only if the history is at least this long. With a shorter history,
+/// more than half of the bars would be empty, so individual probes are shown instead.
 const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
@@ -50,7 +50,8 @@ pub fn list_or_message(css_class: &str, items: String, if_empty: &str) -> String
     element(&format!("ul class=\"{css_class}\""), &items)
 }
 
-/// Formats a list item with a subject, a time and a short description.
+/// Formats an HTML list item that shows what an entry is about (`subject`), its time and a short
+/// description.
 pub fn list_item(class: StateClass, subject: &str, time: &str, text: &str) -> String {
     format!("<li class=\"{class}\">{subject}{time}<span>{text}</span></li>")
 }
@@ -134,15 +135,15 @@ pub fn format_elapsed_coarse(duration: Duration) -> String {
     }
 }
 
-/// Formats the shorter of two durations: `days` days, or `age` (how far back the history goes).
-/// Examples: `30 days`, `5 h`, `4 min`.
+/// Formats the length of a statistics window: `days` days, or the history's `age` if that is
+/// shorter. Examples: `30 days`, `5 h`, `4 min`.
 pub fn format_window(days: u64, age: Duration) -> String {
     let s = age.as_secs().min(days * 86_400);
     format_elapsed(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
 }
 
-/// Formats a time in the shortest form that is clear at `now`: `03:31 CET`, `Wed 23:31 CET` or `12
-/// Dec 14:02 CET`. The tooltip has the full time.
+/// Formats a time as `03:31 CET`, `Wed 23:31 CET` or `12 Dec 14:02 CET`, using the shortest form
+/// that is unambiguous at `now`. The tooltip shows the full time.
 pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> String {
     const WEEKDAY_IS_CLEAR_FOR: Duration = Duration::from_secs(5 * 86_400);
 
@@ -311,7 +312,7 @@ pub struct Table<'v> {
     pub view: &'v View,
     /// The period that one uptime bar represents.
     pub bar_unit: Series,
-    /// The length of the longest recorded history among the table's rows.
+    /// How far back the longest history of any row in the table goes.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
     pub has_silences: bool,
@@ -332,8 +333,8 @@ impl<'v> Table<'v> {
     }
 
     /// Formats the column headings. `first` is the heading of the name column, and `bars` is the
-    /// heading of the uptime bars. While the history is short, the bars show individual probes, and
-    /// a fixed heading replaces `bars`.
+    /// heading of the uptime bars. Until enough history has been recorded, the bars show individual
+    /// probes, and a fixed heading is used instead of `bars`.
     pub fn column_headings(&self, first: &str, bars: &str) -> String {
         let window = format_window(30, self.age);
         let mut short = "uptime 24 h";

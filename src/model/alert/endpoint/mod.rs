@@ -64,13 +64,14 @@ pub struct Endpoint<T> {
 impl<T: ServerUrl> FromStr for Endpoint<T> {
     type Err = String;
 
-    /// Parses a URL that may contain `user:password@`. The error does not quote the text.
+    /// Parses a URL that may contain `user:password@`. The error message does not include the URL.
     fn from_str(text: &str) -> Result<Endpoint<T>, String> {
         let (url, credentials) = Credentials::take_from(text);
         match url.parse() {
             Ok(url) => Ok(Endpoint { url, credentials }),
-            // Add a hint on escaping passwords. A leftover `@` suggests that an unescaped delimiter
-            // cut the URL's credentials short.
+            // Add a hint about escaping passwords. If the URL still contains `@` after its
+            // credentials were removed, the password probably contains an unescaped `/`, `?` or
+            // `#`.
             Err(expected) if url.contains("://") && url.contains('@') => {
                 Err(format!("{expected}; in a password, write / as %2F, ? as %3F and # as %23"))
             }
@@ -162,14 +163,15 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
-        // If the host or port contains variables, cut the URL off after the last variable. That
-        // variable's value may contain a slash, in which case the text after it belongs to the
+        // If the host or port contains variables, truncate the URL after the last one. That
+        // variable's value may contain a slash, which would make the rest of the URL part of the
         // path.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
         url[..end].to_string()
     }
 
-    /// Removes the server's address from an error message if the address comes from a variable.
+    /// Hides the server's address in an error message if the address comes from an environment
+    /// variable. The address is replaced with the unexpanded `${...}` text.
     pub(crate) fn conceal(&self, message: &str, environment: Environment<'_>) -> String {
         let origin = self.origin();
         let Some(variables_at) = origin.find("${") else {

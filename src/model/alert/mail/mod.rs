@@ -24,7 +24,7 @@ const IMPLICIT_TLS_PORT: u16 = 465;
 pub struct MailSettings {
     pub(crate) server: UrlTemplate<SmtpUrl>,
     pub(crate) password: Option<Template>,
-    /// The path of a private file with the password, as configured.
+    /// The path of a private file that contains the password, as written in the configuration.
     pub(crate) password_file: Option<String>,
     pub(crate) from: Mailbox,
     pub(crate) to: Vec<Mailbox>,
@@ -35,7 +35,7 @@ pub struct MailSettings {
 
 impl MailSettings {
     /// Checks that the login is either absent, or consists of a user name and exactly one password.
-    /// `credentials` are the ones in the server's URL.
+    /// `credentials` holds any user name and password from the server's URL.
     pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
         let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());
         let in_url = credentials.is_some_and(|login| !login.password.expose().is_empty());

@@ -131,8 +131,8 @@ impl Field for Notification {
     }
 }
 
-/// Parses a condition that was written by [`Condition::display_name`]. Any unknown name is read as
-/// `Fine`, which has several display names.
+/// Parses a condition that was written by [`Condition::display_name`]. `Fine` has several display
+/// names, such as `up` and `connected`, so any unrecognised name is parsed as `Fine`.
 fn read_condition(event: &Value<'_>, key: &str) -> Result<Condition, String> {
     let word: String = event.field(key)?;
     Ok(Condition::from_word(&word).unwrap_or(Condition::Fine))

@@ -93,8 +93,8 @@ fn require_cert_instead(target: &Target) -> Option<Target> {
     Some(target)
 }
 
-/// The capabilities of an agent, limited to those that this release defines. The default value
-/// includes all of them.
+/// The capabilities of an agent, excluding any that this release doesn't know. The default value
+/// includes all known capabilities.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capabilities(Vec<&'static str>);
 

@@ -35,9 +35,9 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
-    /// Whether this is the built-in agent and was added implicitly, without being enabled in the
-    /// fleet file. By default, such an agent handles only the targets that must not be sent to all
-    /// agents: heartbeats and targets with credentials.
+    /// Whether this is the built-in agent, added implicitly rather than enabled in the fleet file.
+    /// By default, it then handles only the targets that must not be sent to all agents: heartbeats
+    /// and targets with credentials.
     pub(crate) is_implied: bool,
 }
 
@@ -63,9 +63,9 @@ impl FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// Returns the entry that is added for the built-in agent when a target needs that agent but
-    /// the fleet file doesn't enable it. This can happen because heartbeats and targets with
-    /// credentials default to the built-in agent.
+    /// Returns an implicit entry for the built-in agent, for use when a target needs that agent but
+    /// the fleet file doesn't enable it. Heartbeats and targets with credentials use the built-in
+    /// agent by default.
     pub(super) fn implied() -> FleetAgent {
         FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }
@@ -112,8 +112,8 @@ impl Entry for FleetAgent {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        // Don't validate connection settings for the built-in agent, because it has none. It
-        // appears in the fleet file only so that its `anchors` key can be set.
+        // Skip validation for the built-in agent, which has no connection settings. It appears in
+        // the fleet file only to configure its `anchors` (the targets that test its uplink).
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }

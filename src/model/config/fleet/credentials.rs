@@ -1,8 +1,9 @@
 //! The rules for targets whose HTTP checks have credentials.
 //!
 //! An agent stores its configuration on disk, and agents are often located at the sites of
-//! different customers. A target with credentials is therefore sent only to the agents that it or
-//! its group lists. If neither lists any, only the manager's built-in agent probes it.
+//! different customers. A target with credentials is therefore sent only to the agents that are
+//! listed for that target or for its group. If no agents are listed, only the manager's built-in
+//! agent probes the target.
 
 use super::{BUILT_IN, Fleet, FleetTarget};
 use crate::base::secret::Environment;
@@ -26,9 +27,10 @@ impl FleetTarget {
     }
 }
 
-/// Reports targets whose credentials would be sent to the wrong agent. A target with credentials
-/// defaults to the built-in agent, so it must list its agents explicitly if a remote agent has
-/// taken the built-in agent's name.
+/// Reports targets whose credentials would be sent to the wrong agent.
+///
+/// By default, a target with credentials is assigned to the manager's built-in agent. If a remote
+/// agent uses the built-in agent's name, such a target must list its agents explicitly.
 pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
     if !fleet.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && !agent.is_built_in()) {
         return;

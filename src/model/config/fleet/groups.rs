@@ -61,8 +61,8 @@ pub struct Selection {
     excluded_agents: HashSet<Name>,
     /// The only agents that may be shown, or `None` if there is no such restriction.
     ///
-    /// This is set if the selected groups have their own agents. `excluded_agents` alone would not
-    /// be enough then, because it doesn't list agents that have been removed from the fleet.
+    /// This is set if the selected groups have their own agents. In that case, `excluded_agents` is
+    /// not enough, because it doesn't list agents that have been removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
     /// The patterns from which the selection was built, or an empty list if the whole fleet is
     /// selected. They are kept so that they can also be matched against historical data.
@@ -83,7 +83,7 @@ impl Selection {
         }
     }
 
-    /// Returns whether the selection consists only of groups.
+    /// Returns whether the selection was built from one or more group patterns and nothing else.
     pub(crate) fn has_only_groups(&self) -> bool {
         !self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group)
     }
@@ -93,14 +93,14 @@ impl Selection {
         self.patterns.is_empty() || any_matches(&self.patterns, target)
     }
 
-    /// Returns whether this selection includes `target` for the periods in which it belonged to
-    /// `group`. `None` stands for the periods in which it had no group.
+    /// Returns whether this selection includes the part of `target`'s history during which it
+    /// belonged to `group`, or to no group if `group` is `None`.
     pub(crate) fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
         self.matches((&target.label, group))
     }
 
-    /// Returns the periods in which the target's name or group matched this selection, except those
-    /// hidden by `remove --with-data`.
+    /// Returns the periods in which the target's name or group matched this selection. Periods
+    /// hidden by `remove --with-data` are omitted.
     pub(crate) fn spans_of(&self, target: &CatalogueTarget) -> Spans {
         let groups = target.groups().into_iter();
         let selected = groups.filter(|(_, group)| self.has_part(target, *group));

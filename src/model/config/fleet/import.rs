@@ -25,8 +25,8 @@ const HOST_TITLES: &str =
     " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
 const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
 const NAME_TITLES: &str = " name , nom , nombre , nome ";
-/// Comma-separated keywords that are common in column headings, apart from those for the host, port
-/// and name columns. They are used only to detect a header row.
+/// Comma-separated keywords for common column headings other than host, port and name. They are
+/// used only to detect a header row.
 const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
 /// Names of columns that describe the client side of a connection.
 const SOURCE_TITLES: &str = "source, src ,quelle,client";
@@ -41,8 +41,8 @@ const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop
 const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
-/// The values that the port column may have for a ping target: an empty string, or the ICMP type of
-/// an echo message.
+/// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
+/// echo reply (0) or echo request (8).
 const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 
 /// The reason given for skipping an imported line that names a host, but has no port and doesn't
@@ -54,7 +54,7 @@ pub(crate) const NO_PORT: &str = "has no port";
 pub struct Service {
     /// The original text, for error messages.
     pub text: String,
-    /// Possible names, best first. They are not necessarily valid as a [`Name`].
+    /// Candidate names for the target, best first. They have not been validated as a [`Name`].
     pub names: Vec<String>,
     /// Whether the first entry in `names` is a name that the user explicitly gave to this target.
     pub is_named: bool,
@@ -91,7 +91,7 @@ struct ListedPort<'a> {
 
 /// A table cell together with the name of its column.
 struct TitledCell<'a> {
-    /// The column name in lowercase, with a space on both sides of every word.
+    /// The column name in lowercase, with every word surrounded by spaces.
     title: String,
     text: &'a str,
 }
@@ -345,8 +345,8 @@ fn detect_separator(line: &str) -> char {
 
 /// Splits `line` into at most `limit` cells, ignoring separators inside double quotes.
 ///
-/// If the separator is a space, quotes and `limit` have no effect, and the line is split at double
-/// spaces if it has any.
+/// If `separator` is a space, quotes and `limit` have no effect. The line is then split at double
+/// spaces if it has any, and at whitespace otherwise.
 fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
     if separator == ' ' {
         if line.contains("  ") {
@@ -379,8 +379,8 @@ fn parse_row(line: &str, header: &str) -> Vec<Service> {
     }
 
     let mut titles = split_cells(header, separator, usize::MAX);
-    // Split the line into at most as many cells as the header has columns. Any extra text stays in
-    // the last cell.
+    // Split the line into no more cells than the header has columns. Any extra text stays in the
+    // last cell.
     let limit = if header.is_empty() { usize::MAX } else { titles.len() };
     let texts = split_cells(line, separator, limit);
     if titles.len() < texts.len() {
@@ -438,8 +438,8 @@ fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
 /// Splits a free-form line into its leading name, which may be empty, and the rest.
 fn split_name(line: &str) -> (&str, &str) {
     if let Some((name, rest)) = line.split_once('=').or_else(|| line.split_once(": ")) {
-        // Don't split the line if the name would contain a colon, because the separator is then
-        // probably part of a URL.
+        // Don't split here if `name` contains a colon, because the `=` or `: ` that was found is
+        // then probably part of a URL.
         if !name.contains(':') {
             return (name, rest);
         }
@@ -581,7 +581,7 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
     find_protocol(&short_texts.join(" "))
 }
 
-/// Combines a host and a port into something that can be probed.
+/// Converts a host and a port into a target address and the settings for probing it.
 fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
     // Use a non-TCP address such as `ping://HOST` as it is, ignoring any protocol mentioned
     // elsewhere in the row.
@@ -615,9 +615,9 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange)
 
 /// Chooses among several port columns.
 ///
-/// A port column is preferred if its name starts with the same word as the host column's name, so
-/// `Internal port` goes with `Internal IP`. Otherwise, the first column that holds neither a source
-/// port nor an internal port is chosen.
+/// Prefers a column whose name starts with the same word as the host column's name, so that
+/// `Internal port` goes with `Internal IP`. Otherwise, chooses the first column that is not for a
+/// source port or an internal port.
 fn choose_port_cell<'c, 'a>(
     port_cells: &[&'c TitledCell<'a>],
     host_cell: Option<&TitledCell>,
@@ -644,9 +644,9 @@ fn parse_error(line: &str) -> String {
 
 /// Chooses the cell of a table row that holds the host.
 ///
-/// Prefers a bare IP address or host name if `needs_bare_host` is set, and an address with a port
-/// otherwise. A bare host is needed if the table has a port column or the row describes a ping
-/// target.
+/// If `needs_bare_host` is set, an IP address or host name without a port is preferred. Otherwise,
+/// an address with a port is preferred. Callers set it if the table has a port column or the row
+/// describes a ping target.
 fn choose_host_cell<'c, 'a>(
     cells: &[&'c TitledCell<'a>],
     needs_bare_host: bool,
@@ -682,8 +682,8 @@ fn is_host_name(text: &str) -> bool {
         && !is_host_placeholder(text)
 }
 
-/// Splits the host cell into its comma-separated addresses, or returns its whole text if it is not
-/// such a list. Without a host cell, returns a single `None`, so that the row is still reported.
+/// Splits the host cell into its comma-separated addresses, or returns the cell's whole text if it
+/// contains none. If there is no host cell, returns `[None]`, so that the row is still reported.
 fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
     let Some(cell) = cell else {
         return vec![None];

@@ -123,12 +123,12 @@ impl Entry for Fleet {
 }
 
 /// Parses and validates a fleet file. `rule` determines whether agents on non-loopback addresses
-/// must have a key.
+/// must have an authentication key.
 ///
 /// # Errors
 ///
-/// Returns the problems with individual keys. If all keys are valid, returns any violations of
-/// rules that span several entries.
+/// Returns the problems found in individual settings. If there are none, returns any problems that
+/// involve several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
     fleet.inherit_group_agents();
@@ -141,11 +141,11 @@ impl Fleet {
     /// Parses or serializes the `agents` and `local` keys, which together determine
     /// [`Fleet::agents`].
     ///
-    /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
-    /// only written to the list if it has settings of its own.
+    /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. When
+    /// serializing, it is included in `agents` only if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        // This function is used for both serializing and parsing. In case it is serializing, first
-        // derive the values of the `agents` and `local` keys from `self.agents`.
+        // Derive the values of the `agents` and `local` keys from `self.agents` first, because this
+        // function is used for serializing as well as for parsing.
         self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
@@ -161,8 +161,8 @@ impl Fleet {
         keys.describe("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
 
-        // When parsing, the `keys` calls above overwrite `listed` and `local` with the values from
-        // the file, so rebuild `self.agents` from those two variables.
+        // Rebuild `self.agents` from `listed` and `local`. When parsing, the `keys` calls above
+        // have overwritten both with the values from the file.
         let wants_built_in = local.unwrap_or(listed.is_none());
         self.agents = listed.unwrap_or_default();
         if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
@@ -188,8 +188,8 @@ impl Fleet {
         self.targets.iter().find(|target| target.name == *name)
     }
 
-    /// Partitions the agents. Those for which `is_invited` returns true (invited, but not yet
-    /// joined) go into [`Fleet::invited`], and the rest into [`Fleet::agents`].
+    /// Moves the agents for which `is_invited` returns true into [`Fleet::invited`], and the rest
+    /// into [`Fleet::agents`]. An agent counts as invited until it has joined.
     pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
         self.agents.append(&mut self.invited);
         self.agents.sort_by_key(FleetAgent::is_built_in);
@@ -286,7 +286,7 @@ impl Fleet {
         Target::new(target.name.clone(), target.address.clone(), resolved)
     }
 
-    /// Returns the [resolved](Fleet::resolved) targets of `agent`.
+    /// Returns the targets assigned to `agent`, in their [resolved](Fleet::resolved) form.
     pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
         self.targets_to_send(agent, &|_| None)
     }
@@ -329,8 +329,9 @@ impl Fleet {
         None
     }
 
-    /// Like [`Fleet::no_agent_warning`], but also warns about single targets without an agent: those whose
-    /// `agents` list is empty, or names only agents that have yet to join.
+    /// Like [`Fleet::no_agent_warning`], but also warns about individual targets that no agent
+    /// probes. This happens if a target's `agents` list is empty, or names only agents that have
+    /// yet to join.
     pub(crate) fn unprobed_warning(&self) -> Option<String> {
         const NAMED_MAX: usize = 20;
         if self.agents.is_empty() {

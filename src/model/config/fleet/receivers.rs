@@ -241,8 +241,7 @@ fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
         object.problem("give only one of \"password\" and \"password_file\"");
         return;
     }
-    // If the password is invalid, skip the login check, because that error has already been
-    // reported.
+    // Skip the login check if the password is invalid, to avoid reporting the same problem twice.
     let is_password_invalid = mail.password.is_none() && object.value.get("password").is_some();
     let Some(endpoint) = mail.server.literal().filter(|_| !is_password_invalid) else { return };
     if let Err(message) = mail.check_login(endpoint.credentials.as_ref()) {

@@ -10,8 +10,8 @@ use crate::model::{
 
 /// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// By default, rechecks (the extra probes that confirm a state change) run this many times as often
-/// as normal probes.
+/// The default number of rechecks per probe interval. Rechecks are extra probes that confirm a
+/// state change.
 const RECHECKS_PER_INTERVAL: u32 = 4;
 
 /// Lower bound on the result of [`Fleet::lookback`].
@@ -67,8 +67,8 @@ impl Fleet {
         FleetTarget { settings, ..target.clone() }
     }
 
-    /// Returns the settings for the extra probes (rechecks) that confirm a state change of
-    /// `target`. Rechecks are disabled if they would be no more frequent than its regular probes.
+    /// Returns the settings for rechecks, the extra probes that confirm a change in `target`'s
+    /// state. Rechecks are disabled unless they would be more frequent than the regular probes.
     pub(super) fn recheck_of(&self, target: &FleetTarget) -> Recheck {
         let rules = self.rules_of(target);
         let default = RECHECK_INTERVAL_MIN.max(rules.interval / RECHECKS_PER_INTERVAL);

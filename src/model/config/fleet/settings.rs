@@ -14,7 +14,7 @@ use crate::model::config::{
 use crate::model::maintenance::Pattern;
 
 /// Settings that can appear both in `defaults` and in a target. A field is `None` if its key is
-/// absent. Each field is described in the method that parses its key.
+/// absent. The fields are documented in the methods that parse them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Settings {
     pub interval: Option<Duration>,
@@ -102,7 +102,8 @@ pub(super) const TITLE_LEN_MAX: usize = 100;
 /// Maximum length of the note below the title, in bytes.
 const NOTE_LEN_MAX: usize = 500;
 
-/// The `page` section: the heading of the status page, and the targets hidden from the public.
+/// The `page` section of the fleet file, which sets the status page's heading and the targets to
+/// hide from the public.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PageSettings {
     pub comment: Option<String>,

@@ -17,10 +17,12 @@ const UNENCODED_PASSWORD: &str = "expected %2F, %3F and %23 for /, ? and # in a 
 /// A URL scheme with a well-known port.
 struct Scheme {
     name: &'static str,
-    /// The built-in script that checks this protocol. Without one, the probe only connects.
+    /// The name of the built-in script that checks this protocol. If `None`, the probe only
+    /// connects.
     preset: Option<&'static str>,
     port: u16,
-    /// The port of the TLS variant, whose name has an `s` appended, as in `imaps`.
+    /// The port of the scheme's TLS variant, if it has one. That variant's name ends in an extra
+    /// `s`, as in `imaps`.
     tls_port: Option<u16>,
 }
 
@@ -160,8 +162,8 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(authority_end);
     let (user_info, host) = authority.rsplit_once('@').unwrap_or(("", authority));
-    // Reject a password with an unescaped `@` followed by `?` or `#`. In `user:p@ss#word@host`, for
-    // example, `ss` would be mistaken for the host.
+    // Reject a password that contains an unescaped `@` and, after it, a `?` or `#`. In
+    // `user:p@ss#word@host`, for example, `ss` would be mistaken for the host.
     let is_password_cut = user_info.contains(':') && !path.starts_with('/') && path.contains('@');
     if is_password_cut {
         return Err(UNENCODED_PASSWORD.to_string());

@@ -18,7 +18,7 @@ pub struct FleetTarget {
     pub name: Name,
     /// The host and port. For display, use `full_address`, which also shows the kind of check.
     pub address: HostPort,
-    /// The kind of check that the address selects.
+    /// The kind of check, as determined by the address in the fleet file.
     pub kind: CheckKind,
     pub settings: Settings,
     pub family: Family,
@@ -30,8 +30,8 @@ pub struct FleetTarget {
     /// The agents listed by the target's group. They probe the target unless `agents` is set.
     /// `None` if the target has no group, or its group lists no agents.
     pub group_agents: Option<Vec<Name>>,
-    /// Whether the built-in agent skips this target even if the target is assigned to all agents.
-    /// This is `true` if the fleet file does not enable the built-in agent.
+    /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
+    /// the built-in agent is not enabled in the fleet file.
     pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,

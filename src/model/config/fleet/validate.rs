@@ -12,14 +12,14 @@ use crate::model::config::parse_context::{Problems, unknown_name_message};
 use crate::model::maintenance::Pattern;
 use crate::model::{DownWhen, Name};
 
-/// Maximum length of a `depends_on` chain.
+/// Maximum number of steps in a `depends_on` chain.
 const DEPENDS_MAX: usize = 16;
 
 /// Maps each target's name to its index in [`Fleet::targets`].
 type TargetIndex<'a> = HashMap<&'a Name, usize>;
 
-/// Checks the fleet as a whole, for example for duplicate names. Its individual configuration keys
-/// have already been parsed.
+/// Checks the rules that involve the whole fleet, such as the uniqueness of names. The individual
+/// configuration keys have already been parsed.
 pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
     let mut problems = Problems::default();
     check_unique("agents", fleet.agents.iter().map(|agent| &agent.name), &mut problems);

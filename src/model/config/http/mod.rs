@@ -230,8 +230,9 @@ pub(super) fn http_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     }
 }
 
-/// Converts a target's HTTP check to the script that earlier releases used for such checks. That
-/// script does not follow redirects. Returns `None` if it can't express the check.
+/// Returns a copy of `target` that uses a script instead of an HTTP check, as earlier releases did.
+/// The script does not follow redirects. Returns `None` if the check can't be expressed as a
+/// script.
 pub(super) fn to_script_target(target: &Target) -> Option<Target> {
     let CheckKind::Http(check) = &target.kind else { return None };
     let expressible = HttpCheck {
@@ -242,8 +243,8 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
         redirects: check.redirects,
         ..HttpCheck::default()
     };
-    // Check that the accepted statuses fit in a script, which needs two patterns for each: one for
-    // HTTP/1.0 and one for HTTP/1.1.
+    // A script has a limited number of patterns, and each accepted status needs two: one for
+    // HTTP/1.0 and one for HTTP/1.1. Check that they all fit.
     let has_too_many_statuses = 2 * check.status.len() > PATTERNS_MAX;
     if expressible != **check || check.redirects == Redirects::Any || has_too_many_statuses {
         return None;

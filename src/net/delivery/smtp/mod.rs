@@ -48,7 +48,7 @@ pub(super) struct Envelope<'a> {
     pub(super) content: &'a str,
 }
 
-/// Whether to use STARTTLS when it is not required.
+/// Whether to attempt STARTTLS on a connection for which TLS is optional.
 #[derive(Clone, Copy, PartialEq)]
 enum OptionalTls {
     Try,

@@ -46,12 +46,12 @@ struct ChatFormat {
     len_max: usize,
     /// Neutralizes a character that the service would interpret as markup.
     escape: fn(char) -> String,
-    /// The JSON that precedes the text.
+    /// The part of the JSON payload that precedes the message text.
     prefix: &'static str,
     /// The JSON to insert between lines of text, if the service needs each line as a separate
     /// string.
     line_separator: Option<&'static str>,
-    /// The JSON that follows the text.
+    /// The part of the JSON payload that follows the message text.
     suffix: &'static str,
 }
 
@@ -85,9 +85,9 @@ const TELEGRAM: ChatFormat = ChatFormat {
     suffix: r#","link_preview_options":{"is_disabled":true}}"#,
 };
 
-/// The message format of Microsoft Teams: an Adaptive Card, which is limited to 28 KB. Its
-/// `RichTextBlock` supports neither line breaks nor Markdown (see "Text features" in the Adaptive
-/// Cards documentation).
+/// The message format for Microsoft Teams: an Adaptive Card of at most 28 KB. The card's
+/// `RichTextBlock` element supports neither line breaks nor Markdown (see "Text features" in the
+/// Adaptive Cards documentation).
 const TEAMS: ChatFormat = ChatFormat {
     len_max: 4_000,
     escape: String::from,
@@ -152,8 +152,8 @@ pub fn build_requests(
 }
 
 /// Returns whether `template` is a JSON request for Pushover, in which case the URL's query must be
-/// moved into the body. Pushover's "Message API" expects its tokens there, but users put them in
-/// the URL because templates can't refer to environment variables.
+/// moved into the body. Pushover's "Message API" expects its tokens in the body, but users put them
+/// in the URL because templates can't refer to environment variables.
 fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
     let is_object = template.starts_with('{') && is_json(template);
     url.target.starts_with("/1/messages.json?") && is_object && template.contains("\"message\"")

@@ -57,8 +57,8 @@ impl Platform {
 /// number.
 const NA: i32 = 0;
 
-/// The class of each known error, with its number on Linux, Linux on MIPS, BSD and Windows.
-/// Errors that are not listed are [`Inconclusive`].
+/// The class of each known error, with its OS error codes on Linux, Linux on MIPS, BSD and Windows,
+/// in that order. Errors that are not listed are [`Inconclusive`].
 const ERRORS: &[(ErrorClass, [i32; 4])] = &[
     (Refused, [111, 146, 61, 10061]),     // ECONNREFUSED
     (Reset, [104, 131, 54, 10054]),       // ECONNRESET

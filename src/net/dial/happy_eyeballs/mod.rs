@@ -14,7 +14,8 @@ use crate::sys::clock;
 use crate::sys::threads::{Pool, lock};
 
 /// The delay between starting two connection attempts ("Connection Attempt Delay" in RFC 8305). It
-/// is shortened if necessary, so that the last address still gets half of the available time.
+/// is shortened if necessary, so that the attempt on the last address still gets half of the
+/// available time.
 pub const HEAD_START: Duration = Duration::from_millis(250);
 /// An unresponsive address is reported as slow if it delays the connection by at least this long.
 const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
@@ -27,8 +28,8 @@ static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_B
 
 /// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;
-/// A function that closes a redundant connection when another address has been chosen. It also
-/// receives the time that connecting took.
+/// A function that closes a connection that is no longer needed because another address was chosen.
+/// The `Duration` is how long the connection took to establish.
 pub type CloseSurplus = fn(TcpStream, SocketAddr, Duration);
 
 /// A finished connection attempt.
@@ -40,7 +41,8 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Returns a failed attempt for an address for which no thread could be spawned.
+    /// Returns the failed attempt that is reported when no thread can be spawned to connect to
+    /// `addr`.
     fn without_thread(addr: SocketAddr) -> Attempt {
         Attempt { addr, took: Duration::ZERO, result: Err(io::ErrorKind::OutOfMemory.into()) }
     }
@@ -53,8 +55,7 @@ pub struct RaceOutcome {
     pub attempt: Attempt,
     /// The number of attempts that were started.
     pub tries: u32,
-    /// An address that was tried before the successful one and was slow to respond, with the delay
-    /// that it caused.
+    /// A slow address that was tried before the one that connected, and the delay that it caused.
     pub slow: Option<(SocketAddr, Duration)>,
 }
 

@@ -68,7 +68,7 @@ impl From<Error> for DeliveryError {
 pub struct PermanentStatuses {
     /// Status codes which mean that the service won't accept this particular message.
     pub content: &'static [u16],
-    /// Status codes which mean that the service will reject every message sent to this URL.
+    /// Status codes indicating that the service will reject every message sent to this URL.
     pub everything: &'static [u16],
 }
 
@@ -172,7 +172,7 @@ pub(crate) fn connect(
 struct Receipt {
     status: u16,
     headers: Headers,
-    /// The start of the body.
+    /// The first bytes of the response body.
     body: Vec<u8>,
 }
 

@@ -101,7 +101,7 @@ fn is_unsupported(error: &MessageError) -> bool {
     matches!(error, MessageError::Io(error) if error.kind() == io::ErrorKind::Unsupported)
 }
 
-/// A response whose status has been read.
+/// An HTTP response whose status line has been read. The headers and body may still be unread.
 pub(crate) struct Response<S> {
     pub(crate) status: u16,
     /// Empty until [`Response::read_headers`] is called.

@@ -128,7 +128,8 @@ fn refuse_body(error: MessageError) -> Option<Reply> {
     }
 }
 
-/// Returns the framing of a request's body, or the error response if the body is unacceptable.
+/// Returns how a request's body is delimited (by length or by chunks), or the error response if the
+/// body is unacceptable.
 fn body_framing(headers: &Headers) -> Result<Framing, Option<Reply>> {
     if headers.list("transfer-encoding").any(|coding| !coding.eq_ignore_ascii_case(b"chunked")) {
         return Err(Some(Reply::text(501, "the only supported transfer coding is chunked")));

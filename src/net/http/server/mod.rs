@@ -19,8 +19,8 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 
-/// Maximum number of concurrent connections, not counting those reserved for previously
-/// authenticated clients.
+/// Maximum number of concurrent connections, not counting the slots that are reserved for
+/// previously authenticated clients.
 const CONNECTIONS_MAX: usize = 256;
 /// Number of additional connections reserved for IP addresses that have previously authenticated
 /// with the access token.
@@ -132,8 +132,8 @@ fn handle_connection(
     // Insert the status line and headers into the body's buffer, because copying a large body would
     // double its memory use.
     bytes.splice(..0, head.into_bytes());
-    // Never mark a client that has the access token as idle, so that it is not evicted however
-    // slowly it reads.
+    // If the client has the access token, never mark it as idle, so that it can't be evicted for
+    // reading slowly.
     let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };
     pass.set_idle(idle_from);
     send(&mut stream, &bytes)?;

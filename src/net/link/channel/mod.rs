@@ -45,7 +45,7 @@ pub struct Channel {
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
-    /// When this side sent the handshake message to which the peer replied with its hello.
+    /// When we sent the handshake message that the peer answered with its hello.
     pub hello_requested_at: Mono,
     /// When the peer's hello arrived. The timestamp in that hello was taken between
     /// `hello_requested_at` and this time.
@@ -187,7 +187,8 @@ pub struct LocalEndpoint<'m> {
     pub identity: &'m Identity,
     pub role: Role,
     pub name: &'m Name,
-    /// A random value that each process generates at startup.
+    /// A random value generated at startup, which distinguishes processes that have the same
+    /// identity.
     pub instance: Id,
 }
 
@@ -225,7 +226,7 @@ pub fn dial(
     dial_observed(resolver, address, keys, key_index, me, &mut |_| {})
 }
 
-/// Like [`dial`], and passes the outcome of the TCP connection attempt to `observe`.
+/// Like [`dial`], but also passes the outcome of the TCP connection attempt to `observe`.
 pub(crate) fn dial_observed(
     resolver: &Resolver,
     address: &HostPort,

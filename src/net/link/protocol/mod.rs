@@ -48,8 +48,8 @@ const UP_MS_MAX: u64 = Wall::LAST.0;
 pub const PROBLEMS_MAX: usize = crate::model::config::PROBLEMS_MAX + 1;
 /// Maximum number of target states in one `now` message, so that it fits in a line.
 pub const NOW_TARGETS_MAX: usize = 50;
-/// Maximum number of targets in [`Status::stale`]. This keeps a status message within the
-/// protocol's line length limit.
+/// Maximum number of targets in [`Status::stale`], the list of targets that are probed at cached
+/// addresses. This keeps a status message within the protocol's line length limit.
 pub(crate) const STALE_TARGETS_MAX: usize = 50;
 
 /// Time limit for the handshake, in seconds.
@@ -103,10 +103,10 @@ pub struct ProvenHello {
     pub hello: Hello,
     /// The agent's capabilities. Managers and older agents do not send this field.
     pub capabilities: Option<Capabilities>,
-    /// The IP address at an agent's own end of the connection, from which the manager can detect
+    /// The local IP address of the agent's end of the connection, which lets the manager detect
     /// NAT. Managers and older agents do not send this field.
     pub(crate) addr: Option<IpAddr>,
-    /// The long-term X25519 public key from which the ID is derived.
+    /// The sender's long-term X25519 public key, from which its ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],
 }
@@ -138,12 +138,12 @@ object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 pub struct Cursor {
     pub epoch: Epoch,
     pub seq: u64,
-    /// The sequence number of the record whose checksum is in the field `c`. The agent compares
-    /// that checksum with its own copy of the record. A mismatch shows that the agent's host was
+    /// The sequence number of the record that the checksum `c` belongs to. The agent compares `c`
+    /// with the checksum of its own copy of that record. A mismatch means that the agent's host was
     /// restored from a snapshot.
     pub record: Option<u64>,
-    /// The checksum of the record whose sequence number is `record`, or `None` if the manager has
-    /// dropped or summarised that record.
+    /// The checksum of the record with sequence number `record`, or `None` if the manager has
+    /// deleted that record or replaced it with a summary.
     pub c: Option<String>,
 }
 
@@ -289,14 +289,15 @@ pub enum Message {
     },
     /// Sent by an agent to announce which epoch (agent run) the following records belong to.
     Epoch(Epoch),
-    /// From an agent: the latest states of its targets, as of record `seq`.
+    /// Sent by an agent to report the latest states of its targets, as of the record with sequence
+    /// number `seq`.
     Now {
         epoch: Epoch,
         seq: u64,
         targets: Vec<TargetNow>,
     },
     Config(Offer),
-    /// From an agent: this configuration has been saved and is now active.
+    /// Sent by an agent once it has saved and activated this revision of its configuration.
     Applied(Revision),
     /// Sent by an agent that has rejected the manager's configuration. The revision `current`
     /// remains active.
@@ -305,7 +306,7 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// From a manager: the agent is wrong to conclude that its internet connection is down. The
+    /// Sent by a manager to tell the agent that its internet connection is not down after all. The
     /// same targets are failing for an agent at another location, so the targets are at fault.
     Overrule,
     /// The reason why the sender is closing the session.

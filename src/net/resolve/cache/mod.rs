@@ -21,9 +21,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Maximum age at which cached addresses are used immediately, with any refresh done in the
 /// background. If they are older, the caller waits for a new lookup.
 const RECENT_FOR: Duration = Duration::from_secs(300);
-/// How long lookups must keep failing before cached addresses are considered stale. It can take up
-/// to [`FRESH_FOR`] for the first lookup to fail, so in total, addresses become stale about half a
-/// minute after the name server goes down.
+/// How long lookups must keep failing before cached addresses are considered stale. The first
+/// failure can come up to [`FRESH_FOR`] after the name server goes down, so the total delay is
+/// about half a minute.
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// How long a lookup may be pending before it counts as failing.
 const HANGING_AFTER: Duration = Duration::from_secs(3);
@@ -81,8 +81,8 @@ impl DnsAnswer {
         Ok(DnsAnswer::Addrs(addrs))
     }
 
-    /// Returns whether this answer contains only addresses that are already in `previous`, or both
-    /// answers are negative.
+    /// Returns whether this answer adds nothing to `previous`: either all of its addresses are in
+    /// `previous`, or both answers are negative.
     fn repeats(&self, previous: &DnsAnswer) -> bool {
         match (self, previous) {
             (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(known)) => {
@@ -104,7 +104,7 @@ pub struct CachedName {
     failure: Option<String>,
     /// When the latest lookup finished.
     finished_at: Option<Mono>,
-    /// When the lookup that is queued or running was requested.
+    /// When the pending lookup was requested, or `None` if no lookup is queued or running.
     pending_since: Option<Mono>,
     /// When the current series of unanswered lookups began. Any answer from a name server resets
     /// this to `None`.
@@ -153,9 +153,8 @@ impl CachedName {
     /// Returns whether addresses are cached, but lookups have been failing or hanging for
     /// [`STALE_AFTER`].
     ///
-    /// Elapsed time alone is not enough: a lookup must also fail or hang after that period has
-    /// passed. Otherwise, a single failure would make the entry stale just because no further
-    /// lookup was attempted.
+    /// At least one lookup must also fail or hang after that time has elapsed. Otherwise, a single
+    /// failure would make the entry stale just because no further lookup was attempted.
     pub(super) fn is_stale(&self, now: Mono) -> bool {
         let Some(since) = self.unanswered_since else { return false };
         let stale_at = since.after(STALE_AFTER);
@@ -166,8 +165,8 @@ impl CachedName {
         self.has_addrs() && (still_failed || still_hangs)
     }
 
-    /// Forgets earlier lookup failures. Cached addresses become stale when lookups keep failing,
-    /// but only failures from `now` on will count towards that.
+    /// Forgets earlier lookup failures, so that only failures from `now` on can make the cached
+    /// addresses stale.
     pub(super) fn disregard_failures(&mut self, now: Mono) {
         self.unanswered_since = if self.is_pending() { Some(now) } else { None };
     }
@@ -252,8 +251,8 @@ impl CachedName {
     /// Returns whether a probe that started at `since` used outdated DNS data, in which case its
     /// result must be discarded.
     ///
-    /// The data is outdated if the name has since ceased to exist. If the probe failed
-    /// (`has_failed`), it is also outdated if the name has since gained an address.
+    /// The data is outdated if the name has ceased to exist since the probe started. For a failed
+    /// probe (`has_failed`), it is also outdated if the name has gained an address in that time.
     pub fn has_moved(&self, since: Mono, has_failed: bool) -> bool {
         let Some((answer, first_given)) = &self.answer else { return false };
         *first_given >= since && (has_failed || matches!(answer, DnsAnswer::Negative(_)))
@@ -265,8 +264,9 @@ pub(super) fn is_negative_answer(error: &io::Error) -> bool {
     interpret_error(error).is_ok()
 }
 
-/// Interprets a lookup error. Returns `Ok` with a description if it is a negative answer, such as
-/// "there is no such name". Returns `Err` with the reason if no name server answered.
+/// Interprets a lookup error. Returns `Ok` with a description if a name server gave a negative
+/// answer, such as "there is no such name". Returns `Err` with the reason if no name server
+/// answered.
 fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
     for (code, answer) in NEGATIVE_CODES {
         if error.raw_os_error() == Some(code) {

@@ -24,7 +24,7 @@ const DNS_PORT: u16 = 53;
 const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 /// The number of servers that the system's resolver uses (`MAXNS`).
 const SERVERS_MAX: usize = 3;
-/// The number of search domains that are checked (`MAXDNSRCH`).
+/// Maximum number of search domains to check, like the C resolver's `MAXDNSRCH`.
 const SEARCH_DOMAINS_MAX: usize = 6;
 const CONFIG_BYTES_MAX: usize = 64 * 1024;
 

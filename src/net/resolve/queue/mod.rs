@@ -1,15 +1,16 @@
 //! Decides which lookup runs next, so that lookups that hang can't starve the others.
 //!
-//! A lookup blocks its thread until the system's resolver gives up, typically after ten seconds,
-//! and lookups tend to hang together, for example for all names behind a VPN. They are therefore
-//! grouped by parent domain, and names whose previous lookup failed form one further group. The
-//! groups take turns, and a group may only start a lookup while it occupies fewer threads than are
+//! A lookup blocks its thread until the system's resolver gives up, typically after ten seconds.
+//! Related lookups tend to hang together, such as those for all names behind a VPN. Lookups are
+//! therefore grouped by parent domain, with one extra group for names whose previous lookup failed.
+//!
+//! The groups take turns. A group may start a lookup only while it uses fewer threads than remain
 //! free. One group thus gets at most half of the threads, two get a third each, and so on.
 
 use std::collections::{HashMap, VecDeque};
 
-/// A group of lookups that are likely to hang at the same time: either those under one parent
-/// domain, or those of all names whose previous lookup failed.
+/// A group of lookups that are likely to hang at the same time. A group covers either the names
+/// under one parent domain, or all names whose previous lookup failed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Group {
     Domain(Box<str>),
@@ -64,8 +65,8 @@ impl LookupQueue {
         if self.free_threads == 0 {
             return None;
         }
-        // This linear search is short: it only skips groups that have a lookup running, so it skips
-        // at most one group per thread.
+        // A linear search is cheap here. It skips only groups that have a lookup running, and there
+        // is at most one such group per thread.
         let turn =
             self.turns.iter().position(|group| self.groups[group].running < self.free_threads)?;
         let group = self.turns.remove(turn)?;

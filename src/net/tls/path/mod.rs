@@ -20,8 +20,8 @@ const ISSUER_LEN_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Chain<'a>(Vec<X509<'a>>);
 
-/// The result of searching for a path from a server's certificate to a trusted CA. `from` and
-/// `until` bound the period in which all of the path's server-supplied certificates are valid.
+/// The result of searching for a path from a server's certificate to a trusted CA. Of the
+/// certificates in the path, those that the server sent are all valid between `from` and `until`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CertPath {
     pub from: Wall,
@@ -179,8 +179,8 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
         issuer.has_issued(other)
     }
 
-    /// Stores a complete certification path if it is the best one found so far. Paths are ranked by
-    /// trust, with ties going to the one that expires last.
+    /// Stores a complete certification path if it is the best one found so far. The most trusted
+    /// path is best. Among equally trusted paths, the one that expires last is best.
     fn record_path(&mut self, path: &[X509<'_>], trust: Trust, authority: [Wall; 2]) {
         let from = path.iter().map(|certificate| certificate.from).max().unwrap_or_default();
         let until = path.iter().map(|certificate| certificate.until).min().unwrap_or_default();

@@ -12,8 +12,8 @@ use super::names;
 use super::x509::X509;
 use crate::model::Trust;
 
-// Standard extensions (RFC 5280, section 4.2.1) have the OID prefix 2.5.29, followed by one of
-// these numbers.
+// The OID of a standard extension (RFC 5280, section 4.2.1) is the prefix 2.5.29 (`EXTENSION`),
+// followed by one of the numbers below.
 const EXTENSION: [u8; 2] = [0x55, 29];
 const KEY_USAGE: u8 = 15;
 const ALTERNATIVE_NAMES: u8 = 17;

@@ -35,8 +35,9 @@ const MESSAGE_HASH: u8 = 254;
 pub struct TlsSession {
     reading: RecordLayer,
     writing: TrafficKeys,
-    /// Whether the server requested a client certificate and has sent no data since. In TLS 1.3 the
-    /// client finishes the handshake first, so a refusal only shows up in a later read.
+    /// Whether the server may still refuse us: it requested a client certificate and has sent no
+    /// data since. In TLS 1.3 the client finishes the handshake first, so a refusal only shows up
+    /// in a later read.
     may_be_refused: bool,
 }
 
@@ -175,8 +176,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         }
     }
 
-    /// Reads the server's messages up to Finished. Returns an empty Certificate message to send if
-    /// the server requested a client certificate, and otherwise no bytes.
+    /// Reads the server's messages up to Finished. Returns the bytes to send in reply: an empty
+    /// Certificate message if the server requested a client certificate, and nothing otherwise.
     fn read_server_flight(&mut self, keys: &TrafficKeys) -> io::Result<Vec<u8>> {
         let mut answer = Vec::new();
         loop {

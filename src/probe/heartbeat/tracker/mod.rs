@@ -11,8 +11,8 @@
 //!
 //! A missing check-in is only the job's fault if this process could have received it. The tracker
 //! is polled regularly, and assumes that the process was listening between any two closely spaced
-//! polls. If the process was not listening at the due time or at the deadline, the state becomes
-//! unknown at the deadline, and the job gets another period and grace time in which to check in.
+//! polls. If it was not listening at the due time or at the deadline, the state becomes unknown
+//! once the deadline passes. The job then gets another period and grace time in which to check in.
 
 use std::time::Duration;
 
@@ -25,8 +25,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// The largest wall clock adjustment that is ignored. After a larger one, the saved time at which
-/// the wait for the next check-in began is shifted to match.
+/// The largest wall clock adjustment that is ignored. A larger one also shifts the saved start time
+/// of the wait for the next check-in.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -63,8 +63,8 @@ words! {
     /// How overdue the job's next check-in is, if at all.
     pub enum Phase {
         Early = "early",
-        /// The check-in is overdue, but the grace period has not expired yet. Unlike with
-        /// `Excused`, this process was listening when the check-in became due.
+        /// The check-in is overdue, but the grace period has not expired yet. This process was
+        /// listening when the check-in became due; otherwise the phase would be `Excused`.
         Late = "late",
         /// The check-in is overdue, but this is not held against the job, because this process was
         /// not accepting check-ins when it was due.
@@ -86,7 +86,7 @@ pub(super) struct SavedState {
 
 object_fields!(SavedState: origin, phase, since, exit_code);
 
-/// The state of one heartbeat.
+/// Tracks the check-ins of one heartbeat target.
 #[derive(Debug)]
 pub(super) struct Tracker {
     heartbeat: Heartbeat,
@@ -248,8 +248,8 @@ impl Tracker {
         }
     }
 
-    /// Shifts the saved time at which the wait for the next check-in began, if the wall clock has
-    /// been changed. This keeps the deadline the same if the agent restarts. `age` is how long the
+    /// Corrects the saved start time of the wait for the next check-in if the wall clock has been
+    /// changed, so that a restart of the agent doesn't move the deadline. `age` is how long the
     /// wait has lasted so far.
     fn follow_wall_clock(&mut self, age: Duration, now: Moment) {
         let since = now.wall.before(age);

@@ -133,8 +133,8 @@ pub(super) fn examine<S: BufRead>(
     };
     match charset {
         // With an unsupported character set, the search may miss text that is present but encoded
-        // differently. Report the result as unknown if that could have affected it: if the check
-        // failed, or if it passed because forbidden text was not found.
+        // differently. Report the result as unknown if a missed match could have changed it: either
+        // the check failed, or it requires some text to be absent.
         Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
             Err(unknown(&format!("its character set is {}", redact(check, &name))))
         }

@@ -36,7 +36,7 @@ pub(super) enum Next {
     Finish(Verdict),
 }
 
-/// A reason why the agent can't follow a redirect even though the site may be healthy.
+/// A reason why the agent can't follow a redirect, even though the web server may be healthy.
 #[derive(Clone, Copy)]
 pub(super) enum Obstacle {
     OtherHost,
@@ -141,7 +141,7 @@ impl<'a> Navigation<'a> {
         HostPort { host: own.host.clone(), port: url.address.port }
     }
 
-    /// Returns the TLS handshake for the current URL, or `None` if it is plain HTTP.
+    /// Returns the TLS handshake step for the current URL, or `None` if the URL is plain HTTP.
     pub(super) fn tls_step(&self) -> Option<Step> {
         let url = self.url();
         if !url.is_secure {
@@ -292,9 +292,9 @@ impl<'a> Navigation<'a> {
         SentRequest { url, is_rewritten: self.is_rewritten, cookies }
     }
 
-    /// Returns the check's result for a redirect that it isn't allowed to follow. The check fails
-    /// if it is strict, meaning that it expects a particular status, examines the body or sends
-    /// credentials. Otherwise it passes with a note.
+    /// Returns the result of the check when a redirect may not be followed. A strict check (one
+    /// that expects a particular status, examines the body or sends credentials) fails. Any other
+    /// check passes with a note.
     fn refuse(&self, status: u16, destination: &str, obstacle: Obstacle) -> Verdict {
         let text = describe_unfollowed(destination, obstacle);
         if self.check.is_strict() {

@@ -15,8 +15,9 @@ use http_framing::ResponseDecoder;
 
 /// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
-/// The first word of failure messages such as `returned 502 Bad Gateway`. [`with_address`] puts the
-/// server's address before such a message without a colon, so that it reads as a sentence.
+/// The first word of failure messages such as `returned 502 Bad Gateway`. When [`with_address`]
+/// prepends the server's address to these messages, it omits the usual colon so that the result
+/// reads as a sentence.
 const RETURNED: &str = "returned";
 
 /// The action that the caller must perform next.
@@ -26,7 +27,8 @@ pub enum RunnerStep<'s> {
     Send(&'s [u8]),
     /// Perform the TLS handshake, then call [`ScriptRunner::step_done`].
     Tls(&'s StartTls),
-    /// Read with this deadline, and pass any data to [`ScriptRunner::record_received`].
+    /// Read from the connection with `until` as the deadline, and pass any data to
+    /// [`ScriptRunner::record_received`].
     Read {
         until: Mono,
     },
@@ -104,7 +106,8 @@ impl<'s> ScriptRunner<'s> {
         self.searched = 0;
     }
 
-    /// Returns whether only `send` steps remain. Such trailing steps just end the session.
+    /// Returns whether only `send` steps remain. Trailing `send` steps only serve to end the
+    /// session, as `QUIT` does.
     pub fn has_only_sends_left(&self) -> bool {
         self.steps.iter().all(|step| matches!(step, Step::Send(_)))
     }
@@ -268,9 +271,9 @@ fn expected_statuses(expect: &Expect) -> Option<String> {
             codes.push(format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii())));
         }
     }
-    // The HTTP preset generates two patterns per status code, one for HTTP/1.1 and one for
-    // HTTP/1.0. With any other number of patterns, the step expects more than a status line, so
-    // return `None`.
+    // Return `None` unless the step expects only status lines. The HTTP preset generates exactly
+    // two patterns per status code (HTTP/1.1 and HTTP/1.0), so any other count means that the step
+    // expects something else too.
     if codes.is_empty() || !expect.anywhere.is_empty() || expect.start.len() != 2 * codes.len() {
         return None;
     }
@@ -293,8 +296,8 @@ pub fn quoted(bytes: &[u8], max_len: usize) -> String {
 fn describe_patterns(expect: &Expect) -> String {
     let mut texts = Vec::new();
     for text in expect.anywhere.iter().chain(&expect.start) {
-        // A pattern that may match at the start of any line is stored in both `start` and
-        // `anywhere`, but should be shown only once.
+        // Skip duplicates. A pattern that may match at the start of any line is stored twice: in
+        // `start`, and with a leading newline in `anywhere`.
         let is_repeated = expect.start.iter().any(|start| text.strip_prefix(b"\n") == Some(start));
         if !is_repeated {
             texts.push(excerpt(text));

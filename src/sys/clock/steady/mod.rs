@@ -1,8 +1,8 @@
-//! A wall clock that ignores sudden steps of the host's clock.
+//! A wall clock that ignores sudden jumps of the host's clock.
 //!
-//! [`SteadyClock`] normally follows the host's wall clock. When that clock steps relative to the
-//! monotonic clock, the step may be a mistake, so `SteadyClock` continues from its previous time and
-//! adopts the new time only after it has been stable for [`STEP_SETTLE_TIME`]. The caller supplies all clock
+//! [`SteadyClock`] normally follows the host's wall clock. A jump relative to the monotonic clock
+//! may be a mistake, so `SteadyClock` continues from its previous time. It adopts the new time only
+//! once the host's clock has been stable for [`STEP_SETTLE_TIME`]. The caller supplies all clock
 //! readings.
 
 use std::fmt;
@@ -16,9 +16,10 @@ use crate::model::{Mono, Wall};
 const JUMP_MS: u64 = 500;
 /// How long the host's clock must be stable after a jump before the new time is trusted.
 pub const STEP_SETTLE_TIME: Duration = Duration::from_secs(300);
-/// The start of 2025. A clock that shows an earlier time is assumed never to have been set.
+/// The start of 2025. If a clock shows an earlier time, it is assumed that the clock was never set.
 pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
-/// How far the host's clock may be behind the last saved timestamp at startup and still be trusted.
+/// At startup, the host's clock is trusted only if it is at most this far behind the last saved
+/// timestamp.
 const BEHIND_MAX: Duration = Duration::from_secs(60);
 /// The minimum increase in [`Reading::slept_ms`] that counts as the host having been suspended.
 const SLEPT_MS_MIN: u64 = 2_000;
@@ -44,8 +45,8 @@ impl Reading {
 pub struct SteadyClock {
     /// The wall time that corresponds to a monotonic clock reading of 0, in Unix milliseconds.
     zero_ms: i64,
-    /// If the host's clock appears never to have been set, the time that it must reach before it is
-    /// trusted. `None` otherwise.
+    /// The time that the host's clock must reach before it is trusted. This is `None` unless that
+    /// clock appears never to have been set.
     unset_until: Option<Wall>,
     /// A jump in the host's clock that has not been applied to this clock yet. Holds the host's
     /// [`Reading::zero_ms`] after the jump, and the time at which the jump was first seen.
@@ -103,6 +104,9 @@ impl SteadyClock {
     }
 
     /// Updates this clock from a reading of the host's clocks. Call it about once per second.
+    ///
+    /// Returns a `ClockChange` if this clock has just diverged from the host's clock or rejoined
+    /// it.
     pub fn update(&mut self, at: Reading) -> Option<ClockChange> {
         let slept_ms = at.slept_ms.saturating_sub(self.slept_ms);
         if slept_ms >= SLEPT_MS_MIN {

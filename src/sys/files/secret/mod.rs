@@ -59,7 +59,7 @@ fn from_threads() -> Result<[u8; SECRET_LEN]> {
     Ok(crate::base::crypto::sha256(&lock(&seeds)))
 }
 
-/// Reads the keys in a file, starting with the preferred one.
+/// Reads the keys in a file, and returns them with the preferred key first.
 ///
 /// # Errors
 ///

@@ -15,7 +15,8 @@ const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
 const BUILT_IN_RULES: &str = include_str!("rules.txt");
 /// This machine's time zone file, which is usually a symlink into the time zone database.
 const LOCALTIME_FILE: &str = "/etc/localtime";
-/// Files in which some systems store the name or rule of their zone: Debian, FreeBSD and OpenWrt.
+/// The files in which Debian, FreeBSD and OpenWrt, respectively, store the name or rule of the
+/// local time zone.
 const NAME_FILES: [&str; 3] = ["/etc/timezone", "/var/db/zoneinfo", "/etc/TZ"];
 /// The size limit for a time zone file. The largest real one is about 4 KB.
 const ZONE_BYTES_MAX: usize = 64 << 10;

@@ -7,13 +7,13 @@
 //!
 //! Statistics are collected over windows of up to half an hour. A window can have many summary
 //! lines, because every preserved record, such as a failure, interrupts the current line. To save
-//! space, only the first lines of a window hold its statistics. The later ones just cover sequence
-//! numbers.
+//! space, only the first lines of a window hold its statistics. The later lines hold only a range
+//! of sequence numbers.
 //!
 //! Each set of statistics describes a series of results for one target. Only the first and last
 //! result of a series keep their exact times, and readers assume that the rest were evenly spaced.
-//! A new series is therefore started after a pause in probing. One is also started after two
-//! consecutive failures, to preserve the time at which the outage ended.
+//! A new series is therefore started after a pause in probing. Two consecutive failures also end a
+//! series, so that the time at which the outage ended is preserved.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -32,8 +32,8 @@ use crate::sys::log;
 /// A gap between two results is treated as a pause in probing if it is longer than this multiple of
 /// the average interval.
 const PAUSE_FACTOR: u64 = 3;
-/// Compaction is worthwhile only if it shrinks a segment to less than this fraction of its size,
-/// given as `(numerator, denominator)`.
+/// The fraction of its original size, as `(numerator, denominator)`, below which a segment must
+/// shrink for compaction to be worthwhile.
 const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 
 /// Returns the compacted content of a segment, or `None` if it is unreadable or would shrink too
@@ -44,9 +44,9 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// manager has either all or none of a summary's records.
 ///
 /// Each entry in a summary covers a series of successful probes of one target. Starting a new entry
-/// after an isolated failure preserves the time of recovery, but takes more space. `singles` limits
-/// how often this is done per target in each half hour. It must be less than 16, because the
-/// manager buffers only 16 entries per target when it puts the results back in chronological order.
+/// after an isolated failure preserves the time of recovery, but takes more space. `singles` is the
+/// maximum number of such extra entries per target in each half hour. It must be less than 16,
+/// because the manager buffers only 16 entries per target while it sorts the results by time.
 pub fn compact(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Option<String> {
     let text = summarised(segment, in_flight, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
@@ -111,8 +111,8 @@ struct Compactor<'u> {
     window: Window,
 }
 
-/// The probe results in one time window, which are summarised together, and the other journal lines
-/// between them.
+/// One time window of the journal: the probe results to be summarised together, and the other lines
+/// that are interleaved with them.
 #[derive(Default)]
 struct Window {
     from: Wall,
@@ -176,8 +176,9 @@ impl<'u> Compactor<'u> {
     /// Tracks whether a target is failing. A failure ends the target's current series of successes,
     /// so that the next success starts a new summary entry.
     ///
-    /// Each entry takes space. So once failures have ended `self.singles` of a target's series in
-    /// the current time window, only two consecutive failures end another one.
+    /// To save space, a single failure has this effect only until `self.singles` of the target's
+    /// series have been ended in the current time window. After that, it takes two consecutive
+    /// failures.
     fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
@@ -238,9 +239,9 @@ impl<'u> Compactor<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // Write one summary line per batch of statistics. Each line needs a sequence
-                    // number, and reuses one from the results that are being replaced. The numbers
-                    // can't run out, because there are never more batches than results.
+                    // Write one summary line per batch of statistics. Each line takes over the
+                    // sequence number of one of the results that it replaces. There are always
+                    // enough numbers, because there are never more batches than results.
                     while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;

@@ -102,7 +102,7 @@ impl Link {
     }
 
     /// Stops the link to an agent that was removed from the fleet, and logs the removal. `outcome`
-    /// ends the log message and says whether the agent is still probing.
+    /// is appended to the log message, and says whether the agent is still probing.
     pub(super) fn end_after_leaving(&self, outcome: &str) {
         self.stop();
         let name = &self.name;
@@ -206,7 +206,7 @@ impl Link {
 }
 
 impl Inner {
-    /// Returns whether the agent has not applied its intended configuration yet.
+    /// Returns whether the agent has yet to apply its intended configuration.
     pub(super) fn is_config_pending(&self) -> bool {
         let Some(config) = &self.wanted else { return false };
         self.applied.as_ref().is_none_or(|applied| applied.hash != config.hash)

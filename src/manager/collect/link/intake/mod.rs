@@ -27,8 +27,8 @@ use crate::sys::clock;
 /// the disk's status changes, up to one every 50 ms.
 const CONTROL_MESSAGES_MAX: usize = 200;
 const RATE_WINDOW: Duration = Duration::from_secs(10);
-/// Maximum number of runs (one per start of the agent) that an agent may list in one session. This
-/// is roughly how many fit in the agent's on-disk spool.
+/// Maximum number of runs that an agent may list in one session. Each start of the agent begins a
+/// new run, and roughly this many fit in its on-disk spool.
 const RUNS_MAX: usize = 16_384;
 /// Maximum number of records in a batch. `BATCH_BYTES` also limits the batch's size in bytes.
 const BATCH_LINES: usize = 256;
@@ -36,8 +36,8 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
 /// window, which shrinks to 12 KiB when acknowledgements are late.
 const UNSYNCED_MAX: usize = 8 * 1024;
-/// Minimum interval between notifications to the built-in agent that data has arrived from a remote
-/// agent. The built-in agent takes them as evidence that the host's network works.
+/// The built-in agent is told when data arrives from a remote agent, because that shows that the
+/// host's network works. This is the minimum interval between such notifications.
 const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 
 pub(super) struct Intake {
@@ -45,7 +45,7 @@ pub(super) struct Intake {
     store: Arc<Store>,
     /// The epoch (run of the agent) to which the incoming records belong.
     epoch: Option<Epoch>,
-    /// The epochs (runs of the agent) that the agent has reported in this session.
+    /// The IDs of the agent's runs that have been reported in this session.
     listed: HashSet<Epoch>,
     /// The current batch of records. `lines` holds the same records in serialized form.
     batch: Vec<Record>,
@@ -54,8 +54,8 @@ pub(super) struct Intake {
     sync_at: Option<Mono>,
     /// Bytes received since the last fsync.
     unsynced: usize,
-    /// Arrival times of the agent's recent keepalives and of its replies to configuration messages,
-    /// for rate limiting.
+    /// The arrival times of the agent's recent keepalives and configuration replies, used for rate
+    /// limiting.
     control_message_times: VecDeque<Mono>,
     names: NameInterner,
 }
@@ -273,9 +273,9 @@ impl Intake {
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);
             if let Some(current) = status.epochs.last() {
-                // Don't let the agent's last sequence number fall below that of the last record
-                // evaluated here. An agent that was restored from a snapshot may report a lower
-                // number than it has already sent.
+                // An agent that was restored from a snapshot may report a lower sequence number
+                // than it has already sent. Raise the reported number to that of the last record
+                // that this manager evaluated.
                 let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
                 let current = EpochRange { last: current.last.max(evaluated), ..*current };
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
@@ -285,10 +285,9 @@ impl Intake {
             }
             is_first
         });
-        // Once we have told the agent where to resume sending its current run, never mark records
-        // of that run as lost. Marking them writes a gap record that occupies their sequence
-        // numbers. The agent wouldn't know about the gap, and would reuse those numbers for new
-        // records.
+        // Never mark records of the agent's current run as lost once we have told it where to
+        // resume sending. Doing so would write a gap record that takes up their sequence numbers,
+        // and the agent, unaware of the gap, would reuse those numbers for new records.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
@@ -310,8 +309,8 @@ fn damaged(damage: impl Display) -> Error {
 }
 
 impl Link {
-    /// Moves the evaluation position in `epoch` back to `seq`, the agent's latest sequence number,
-    /// so that records with higher numbers are evaluated again.
+    /// Rewinds the evaluation of `epoch` to `seq`, the agent's latest sequence number, so that
+    /// records with higher numbers are evaluated again.
     ///
     /// An agent that was restored from a snapshot reuses sequence numbers. Normally, a comparison
     /// with the stored history reveals this, and the agent starts a new epoch. That comparison is
@@ -350,11 +349,12 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // If the agent's active configuration has changed, resend ours in two cases:
+        // If the agent's active configuration has changed, resend this manager's configuration in
+        // two cases:
         //
-        // - The agent rejected ours earlier, and may accept it now.
-        // - Another manager has replaced ours. We expect a rejection, but it will tell us that
-        //   manager's name.
+        // - The agent rejected it earlier, and may accept it now.
+        // - Another manager has replaced it. The agent will probably reject it, but the rejection
+        //   reveals the other manager's name.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);

@@ -39,8 +39,8 @@ pub(super) struct Store {
     session: u64,
     id: Id,
     history: HistorySlot,
-    /// If the disk is failing, the error and the time of the next test write. No records are stored
-    /// while this is `Some`.
+    /// The disk error and the time of the next test write, if the disk is failing. No records are
+    /// stored while this is `Some`.
     trouble: Mutex<Option<(Error, Mono)>>,
     /// Whether an fsync is queued or running.
     is_syncing: AtomicBool,
@@ -91,8 +91,8 @@ impl Store {
         lock(&self.link.inner).sessions == self.session
     }
 
-    /// Returns when to next try a test write to see if the disk has recovered, or `None` if the
-    /// disk is working.
+    /// Returns the time of the next test write, which checks whether the disk has recovered.
+    /// Returns `None` if the disk is working.
     pub fn retry_at(&self) -> Option<Mono> {
         lock(&self.trouble).as_ref().map(|(_, at)| *at)
     }
@@ -135,7 +135,7 @@ impl Store {
             let unstored = &mut inner.shown.unstored;
             unstored.get_or_insert_with(|| format!("since {since}: {error}"));
         });
-        // Close the history, after a best-effort attempt to save it to the failing disk.
+        // Close the history. Try to save it first, even though the disk is failing.
         let history = lock(&self.history).take();
         if let Some(mut history) = history {
             let _ = history.store().and(history.save_runs());
@@ -243,12 +243,12 @@ impl Store {
         self.link.notifier.notify();
     }
 
-    /// Stores the remaining records and the last sequence number. This is done at the end of every
-    /// session, because the agent may never reconnect.
+    /// Writes the remaining records and the last sequence number to disk. Called at the end of
+    /// every session, because the agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
         if self.retry_at().is_none() {
-            // Write and sync the remaining records. If an earlier fsync is still in progress and
-            // fails, this reports that error too.
+            // Write and sync the remaining records. This also reports the failure of an earlier
+            // fsync that is still in progress.
             let stored = self.with_history(|history| history.store().and(history.save_runs()));
             if let Err(error) = stored {
                 self.handle_disk_error(&error);
@@ -298,7 +298,7 @@ impl Inner {
     /// Returns the ranges of records that the agent holds according to `status`, merged with the
     /// ranges that it reported earlier.
     ///
-    /// This is the fallback for when a disk error prevents comparing the reported ranges with the
+    /// This is used as a fallback if a disk error prevents comparing the reported ranges with the
     /// stored history.
     fn last_account(&self, status: &Status) -> HeldRecords {
         let mut held = self.state.announced_epochs.clone();

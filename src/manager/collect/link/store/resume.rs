@@ -9,17 +9,16 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of an agent's runs that the manager keeps tracking although they are missing from
-/// the latest keepalive. Runs can be missing because a keepalive has room for only a limited
-/// number.
+/// Maximum number of runs to keep tracking per agent in addition to those listed in its latest
+/// keepalive. A keepalive has limited space, so it may not list every run.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
     /// Marks records as lost if the agent previously reported having them, but has since dropped
     /// them without delivering them.
     ///
-    /// Records of the agent run `continuing` are not marked, because the agent may still write
-    /// records with those sequence numbers.
+    /// The agent run `continuing` is exempt, because the agent may still use those sequence numbers
+    /// for new records.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -32,8 +31,8 @@ impl Store {
         let has_lost = self.with_history(|history| {
             let mut has_lost = false;
             for fork in status.forks.iter().filter(|fork| fork.after < history.cursor(fork.of)) {
-                // The agent was restored from a snapshot, and has moved the records after that
-                // snapshot to a new epoch. Stop expecting them in the old epoch.
+                // The agent was restored from a snapshot, and has moved the records written after
+                // the snapshot to a new epoch. Stop expecting them in the old epoch.
                 for before in announced.iter_mut().filter(|before| before.epoch == fork.of) {
                     before.last = before.last.min(fork.after);
                 }
@@ -72,9 +71,9 @@ impl Store {
     /// gives the sequence number of the last record that the manager has stored.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
         let announced = self.link.announced_epochs();
-        // `distrusts_disk` means that a successful fsync doesn't prove that earlier records reached
-        // the disk. Set it before reading the resume positions, so that it stays set if the read
-        // fails.
+        // Mark the disk as untrusted until the resume positions have been read, so that the flag
+        // stays set if the read fails. While it is set, a successful fsync doesn't prove that
+        // earlier records reached the disk.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
         let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
@@ -105,10 +104,10 @@ impl Store {
 /// The cursor's `record` field is a sequence number that lets the agent detect whether it was
 /// restored from a snapshot:
 ///
-/// - If the agent once reported a record that is newer than any that it or the manager has now,
-///   `record` refers to that record.
-/// - Otherwise, `record` refers to a record that both should have, and the cursor includes the
-///   checksum of the manager's copy.
+/// - If the agent previously reported a higher sequence number than either side now has, `record`
+///   is that number.
+/// - Otherwise, `record` refers to a record that both sides should have, and the cursor includes
+///   the checksum of the manager's copy.
 fn resume_cursor(
     history: &mut History,
     range: &EpochRange,

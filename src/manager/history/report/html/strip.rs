@@ -1,4 +1,4 @@
-//! The charts of daily uptime bars in the HTML report. They use the colours and bar heights of the
+//! The HTML report's bar charts of daily uptime. They use the same colours and bar heights as the
 //! status page.
 
 use std::collections::BTreeMap;
@@ -19,8 +19,8 @@ const POSITIONS_MIN: usize = 14;
 const LABELS_MAX: usize = 5;
 /// The distance from the start of one bar to the start of the next, in SVG user units.
 const PITCH: usize = 4;
-/// The minimum unobserved time for a day's uptime bar to be marked as partly unobserved. Ordinary
-/// restarts stay below this threshold.
+/// How long a target must go unobserved in one day for that day's uptime bar to be marked as partly
+/// unobserved. Ordinary restarts are shorter than this.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
 /// The appearance of one day's uptime bar.
@@ -92,9 +92,8 @@ pub(super) struct Calendar {
 }
 
 impl Calendar {
-    /// Creates a calendar of the days to draw. For a monthly report, it covers the whole month. For
-    /// any other report, it covers the report's period, omitting the days before the first target
-    /// was added.
+    /// Creates a calendar of the days to draw. A monthly report gets the whole month. Any other
+    /// report gets the days in its period, except those before the first target was added.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
         let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();

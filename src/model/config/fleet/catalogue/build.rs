@@ -52,8 +52,8 @@ impl Catalogue {
         let mut catalogue = Catalogue::default();
         let first_stamp = entries.first().map(|entry| entry.stamp);
         for (entry, at) in entries.iter().zip(dates(&entries, now)) {
-            // The settings from before the first recorded edit of the fleet are unknown, so
-            // backdate that edit's settings to time zero.
+            // The settings before the first recorded edit of the fleet are unknown, so assume that
+            // the settings in that edit have applied since time zero.
             let settings_from = if Some(entry.stamp) == first_stamp { Wall(0) } else { at };
             catalogue.apply(entry, at, settings_from);
         }
@@ -74,8 +74,8 @@ impl Catalogue {
     /// Applies one entry from the log of fleet changes.
     ///
     /// `at` is the time of the change, and `from` is when any new defaults, groups, agents and
-    /// maintenance windows take effect. The two are equal except for the fleet's first edit, whose
-    /// `from` is the beginning of time.
+    /// maintenance windows take effect. The two are equal, except for the fleet's first edit, whose
+    /// settings are backdated to time zero.
     fn apply(&mut self, entry: &Entry, at: Wall, from: Wall) {
         match &entry.change {
             Change::Started => self.started = self.started.or(Some(at)),
@@ -171,8 +171,8 @@ impl Catalogue {
         versions.filter(move |version| version.group.as_ref() == Some(group))
     }
 
-    /// Merges two targets by prepending the history of `earlier` to that of `into`. Any of
-    /// `earlier`'s history from after `into` was added is discarded.
+    /// Merges two targets by prepending the history of `earlier` to that of `into`. The history of
+    /// `earlier` is cut off at the time when `into` was added.
     fn merge(&mut self, earlier: TargetId, into: TargetId) {
         let Some(&index) = self.by_id.get(&earlier) else { return };
         let Some(later) = self.by_id(into).filter(|later| later.id != self.targets[index].id)
@@ -211,8 +211,9 @@ impl Catalogue {
             }
         }
 
-        // If several targets have had the same name, only the first in this order keeps it. Put the
-        // target that is still in the fleet first, followed by the most recently removed one.
+        // Sort the targets to decide which one keeps a name that several have used. Targets that
+        // are still in the fleet come first, followed by removed targets, most recently removed
+        // first.
         let mut order: Vec<usize> = (0..self.targets.len()).collect();
         order.sort_by_key(|index| Reverse((self.targets[*index].latest().span.until, *index)));
         let forgotten = forgotten_label();
@@ -231,7 +232,7 @@ impl Catalogue {
     }
 
     /// Computes the rules that applied to each target over time. Targets share one copy of the
-    /// rules if their own (non-inherited) settings are identical and have never changed.
+    /// rules if their own settings are identical and have never changed.
     fn derive_rules(&mut self) {
         let mut cache = RulesCache::new(&self.defaults);
         let mut shared = HashMap::new();
@@ -270,8 +271,8 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     dates
 }
 
-/// The settings of one target that affect when it counts as up, slow or down. The fleet's defaults
-/// fill in the rest.
+/// A target's own settings for deciding whether it is up, slow or down. Any that are unset are
+/// taken from the fleet's defaults.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct OwnSettings {
     settings: Settings,

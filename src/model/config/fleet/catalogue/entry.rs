@@ -56,10 +56,10 @@ pub(super) struct Entry {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Change {
-    /// Marks where the catalogue began to record which agents probe each target. Entries before
-    /// this marker were migrated from an older release, which didn't record that.
+    /// Marks the point from which the catalogue records which agents probe each target. Earlier
+    /// entries were migrated from an older release, and lack this information.
     Started,
-    /// A target was added, changed or added again.
+    /// A target was added, changed, or re-added after being removed.
     Target(TargetId, TargetState),
     Removed(TargetId),
     /// A removed target turned out to be the same as another target, so their histories were
@@ -69,7 +69,8 @@ pub(super) enum Change {
         into: TargetId,
     },
     Defaults(Box<Settings>),
-    /// A group's agents changed. The list is empty if the group was removed.
+    /// A group's list of agents changed. Holds the group's name and the new list, which is empty if
+    /// the group was removed.
     Group(Name, Vec<Name>),
     GroupRenamed {
         from: Name,
@@ -89,12 +90,12 @@ pub(super) enum Change {
     ForgottenName(Name),
 }
 
-/// The settings of an agent that the catalogue records while the agent is a member of the fleet.
+/// An agent's settings during its time in the fleet, as recorded in the catalogue.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Membership {
     pub anchors: Vec<TargetId>,
-    /// Whether this is the manager's built-in agent and was added implicitly, without being enabled
-    /// in the fleet file. If so, targets that are assigned to "all agents" are not assigned to it.
+    /// Whether this is the manager's built-in agent, added implicitly rather than enabled in the
+    /// fleet file. Such an agent doesn't probe the targets that are assigned to "all agents".
     pub is_implied: bool,
 }
 
@@ -133,8 +134,8 @@ pub(super) struct Traits {
 #[derive(Default)]
 pub(super) struct TraitsInterner {
     known: HashSet<Arc<Traits>>,
-    /// The sets of target properties (group, agents, tags and so on) that have been parsed so far,
-    /// keyed by their JSON text.
+    /// A cache of parsed target properties (group, agents, tags and so on), keyed by their JSON
+    /// text.
     by_text: HashMap<Box<str>, Arc<Traits>>,
 }
 
@@ -164,9 +165,9 @@ impl Entry {
 
     /// Parses one line of the catalogue file.
     ///
-    /// Most lines describe a target, and end with the same properties (`Traits`: group, agents,
-    /// settings and so on) as an earlier line. For such a line, the properties are taken from
-    /// `interner` and only the start of the line is parsed, which is several times faster.
+    /// Most lines describe a target, and end with the same group, agents and settings as an earlier
+    /// line. In that case, only the start of the line is parsed and the remaining `Traits` are
+    /// taken from `interner`, which is several times faster.
     pub fn parse(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
         let Some(target) = TargetLine::split(line) else {
             return Entry::parse_json(line, interner);
@@ -204,7 +205,8 @@ struct TargetLine<'l> {
 }
 
 impl TargetLine<'_> {
-    /// Returns `None` unless the line is a target's entry, formatted as [`Entry::write`] does.
+    /// Splits a catalogue line into its fields. Returns `None` unless the line describes a target
+    /// and has the exact format that [`Entry::write`] produces.
     fn split(line: &[u8]) -> Option<TargetLine<'_>> {
         let rest = std::str::from_utf8(line).ok()?;
         let (stamp, rest) = rest.strip_prefix(r#"{"at":"#)?.split_once(',')?;

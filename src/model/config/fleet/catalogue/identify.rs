@@ -4,10 +4,11 @@
 //! After an edit to the fleet, each target is matched to a known target by the first of these rules
 //! that applies:
 //!
-//! 1. The edit gave the target a `was` key (a previous name) that names the known target.
+//! 1. The edit gave the target a `was` key, which declares a previous name, and that name belongs
+//!    to the known target.
 //! 2. The known target had the same name before the edit.
-//! 3. The edit replaced the known target with one that has the same address, first agent and check,
-//!    and added or removed no other target with that address and first agent.
+//! 3. The edit replaced the known target with one that has the same address, first agent and check.
+//!    No other target with that address and first agent was added or removed.
 //! 4. The known target was removed earlier, and had the same name, address, group and first agent.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -23,7 +24,7 @@ use crate::model::config::{Exchange, Fleet, FleetTarget};
 use crate::model::{CheckKind, Name};
 
 /// A target's address and the first agent that probes it. The agent is included because different
-/// sites can use the same private addresses.
+/// networks can use the same private addresses.
 type Location<'a> = (&'a HostPort, Option<&'a Name>);
 
 /// The result of matching a fleet's targets to the targets that the catalogue already knows.
@@ -32,9 +33,9 @@ pub(super) struct Identities<'c> {
     pub known: Vec<Option<&'c CatalogueTarget>>,
     /// The IDs of the catalogue's targets that have already been matched.
     pub taken: HashSet<TargetId>,
-    /// Pairs of an old target and a newer one that turned out to be the same target, so their
-    /// histories must be merged. This happens when the user renames a target in one edit, but
-    /// declares the rename (with a `was` key) only in a later one.
+    /// Pairs of an old and a new target ID that turned out to refer to the same target, whose
+    /// histories must be merged. This happens when the user renames a target, but only adds the
+    /// `was` key that declares the rename in a later edit.
     pub merges: Vec<(TargetId, TargetId)>,
 }
 
@@ -87,9 +88,9 @@ impl Catalogue {
         fleet: &'f Fleet,
         names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
-        // When a target is renamed a second time, its `was` key (previous name) may be left over
-        // from the first rename, and must not be mistaken for a new rename. To recognise leftover
-        // values, collect the `was` values of the targets whose names disappear in this edit.
+        // Collect the `was` (previous name) values of the targets whose names disappear in this
+        // edit. If such a target was renamed again, it may still have the `was` value from its
+        // first rename, which must not be mistaken for a new rename.
         let leaving =
             self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
         let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
@@ -101,8 +102,8 @@ impl Catalogue {
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
             // A target's `was` key gives its previous name. If two targets swap names and later
-            // swap back, each name keeps the same `was` value, so the second swap doesn't look like
-            // a new rename. Detect it by comparing the targets' addresses and checks instead.
+            // swap back, the `was` keys look the same after both swaps. Detect the second swap by
+            // comparing the targets' addresses and checks instead.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -157,8 +158,9 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            // Don't try to detect a rename if the target's `was` key (its former name) equals its
-            // current name. Users set it that way to declare that the target was not renamed.
+            // Skip rename detection if the target's `was` key, which normally gives its former
+            // name, equals its current name. This is how users declare that a target was not
+            // renamed.
             let is_undecided =
                 identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
@@ -183,8 +185,8 @@ impl Catalogue {
         }
     }
 
-    /// Iterates over the removed targets whose last name was `name`, except those that were removed
-    /// with their data.
+    /// Iterates over the removed targets that were called `name` when they were removed. Skips
+    /// those removed with `remove --with-data`.
     fn removed_named<'c>(&'c self, name: &Name) -> impl Iterator<Item = &'c CatalogueTarget> {
         self.named(name).filter(move |known| {
             !known.is_listed() && !known.latest().is_forgotten && known.name() == name
@@ -267,14 +269,14 @@ pub(super) struct GroupChange<'a> {
     pub is_at_same_site: bool,
 }
 
-/// Returns the old and new names of the groups that a fleet file edit renamed.
+/// Returns the old and new names of the groups that were renamed by an edit to the fleet file.
 ///
 /// A group counts as renamed if all of these hold:
 /// - `is_gone` returns true for the group.
 /// - All of its remaining targets moved to one group, for which `is_new` returns true.
 /// - The new group received no targets from any other group.
 /// - At least one of the targets kept its address and one of its agents. Otherwise, the targets are
-///   considered to have moved to another site.
+///   considered to have moved to another location.
 pub(super) fn renamed_groups<'a>(
     changes: &[GroupChange<'a>],
     is_gone: impl Fn(&Name) -> bool,

@@ -46,7 +46,7 @@ impl AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
         for (reconnected, name) in former {
-            // End the old name's period when the agent reconnected under its next name, or when the
+            // The old name is valid until the agent reconnected under its next name, or until the
             // old name was removed from the fleet, whichever came first.
             let presence = catalogue
                 .presence(&name)
@@ -93,8 +93,8 @@ enum Outcome {
     Unassigned,
 }
 
-/// The address of a target that an agent is probing, and when the agent was given that target. Both
-/// come from the agent's `began` records.
+/// The address at which an agent probes a target, and the time at which the target was assigned.
+/// Both come from the `began` record that the agent writes when it starts probing a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
@@ -102,12 +102,12 @@ pub(crate) struct Probing {
     pub since: Option<Wall>,
 }
 
-/// A callback that finds the latest `began` record (which marks the start of probing) for a target
-/// name.
+/// A callback that finds the latest `began` record for a target name. An agent writes such a record
+/// when it starts probing a target.
 type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 
-/// A cache entry for one target name, which maps a record's time to the target that the record
-/// belongs to.
+/// A cache entry for one target name. It maps a record's time to the target that the record belongs
+/// to.
 #[derive(Debug, Clone)]
 struct Slot {
     name: Name,
@@ -116,8 +116,8 @@ struct Slot {
     /// because one of the missing records may have said that the agent started or stopped probing
     /// this target.
     is_doubtful: bool,
-    /// The lookup result for records that predate every entry in `later`. If `later` is empty, it
-    /// applies to all records.
+    /// The result of the target lookup for records that are older than every entry in `later`, or
+    /// for all records if `later` is empty.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -140,14 +140,14 @@ pub(crate) struct Matcher {
     agent: AgentNames,
     slots: Vec<Slot>,
     slot_indexes: ByName<usize>,
-    /// The index in `slots` of the most recent record's target. It saves a lookup in `slot_indexes`
-    /// when the same name is requested again.
+    /// The index in `slots` that was used for the previous record. It saves a lookup in
+    /// `slot_indexes` if the next record has the same target name.
     latest_slot: usize,
     /// The agent run (`Epoch`) and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// If the latest record is a `began` record, which marks the start of probing a target: the
-    /// record's time, and the cache entry that it replaced. The old entry is needed to match
-    /// summarised results from before that time to their target.
+    /// The time of the latest record and the cache entry that it replaced, if that record is a
+    /// `began` record (the start of probing a target). The old entry is still needed to find the
+    /// target of summarised results from before that time.
     replaced: Option<(Wall, Slot)>,
     /// Whether the latest record is a summary. A summary covers a period of time, so it can include
     /// results for a target whose `began` record (written when probing starts) comes later in the
@@ -160,8 +160,8 @@ impl Matcher {
         Matcher { catalogue, agent, ..Matcher::default() }
     }
 
-    /// Returns whether this matcher was built for `catalogue` and for the agent that is now called
-    /// `agent`.
+    /// Returns whether this matcher was built for `catalogue` and for the agent whose current name
+    /// is `agent`.
     pub fn is_for(&self, agent: &Name, catalogue: &Arc<Catalogue>) -> bool {
         let name = self.agent.0.last().map(|(_, name)| name);
         Arc::ptr_eq(&self.catalogue, catalogue) && name == Some(agent)
@@ -179,8 +179,8 @@ impl Matcher {
         !is_gap && expected == Some((epoch, record.span().first))
     }
 
-    /// Switches to another version of the catalogue, keeping the target addresses learned from
-    /// earlier records.
+    /// Replaces the catalogue with another version, but keeps the target addresses that were
+    /// learned from earlier records.
     pub fn set_catalogue(&mut self, catalogue: &Arc<Catalogue>, agent: AgentNames) {
         self.catalogue = Arc::clone(catalogue);
         self.agent = agent;
@@ -279,9 +279,9 @@ impl Matcher {
 
     /// Creates or refreshes the cache entry for the target called `name`.
     ///
-    /// The entry needs the address that the agent was probing. This is normally inferred from the
-    /// catalogue (the history of fleet changes). If the catalogue is ambiguous, `recall` is called
-    /// to look it up.
+    /// The entry needs the address that the agent was probing. The address is normally inferred
+    /// from the history of fleet changes. If that history is ambiguous, `recall` is called to look
+    /// up the address.
     fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
         if let Some(&index) = self.slot_indexes.get(name) {
             self.latest_slot = index;
@@ -350,7 +350,7 @@ impl Matcher {
     }
 }
 
-/// A period in which a target with a particular configuration was assigned to an agent.
+/// A period in which one version of a target's configuration was assigned to an agent.
 struct Assignment<'c> {
     /// The index of `target` in the catalogue.
     index: usize,
@@ -374,22 +374,23 @@ impl Assignment<'_> {
     }
 }
 
-/// The periods in which a target with one particular name was assigned to one agent, oldest first.
+/// The periods in which an agent was assigned a target with a given name, oldest first.
 struct Assignments<'m> {
     matcher: &'m Matcher,
     all: Vec<Assignment<'m>>,
 }
 
 impl<'m> Assignments<'m> {
-    /// Of the periods in which a target with this name was assigned to the agent, returns the
-    /// latest one that began at or before `at`. If they all began later, returns the earliest one.
+    /// Returns the latest assignment (a period in which the agent was assigned a target with this
+    /// name) that began at or before `at`. If all assignments began later, returns the earliest
+    /// one.
     fn nearest(&self, at: Wall) -> Option<&Assignment<'m>> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
     /// Returns whether a result at time `at` might belong to an assignment other than `nearest`. An
-    /// assignment is a period in which a target with this name was assigned to the agent. If the
-    /// result is ambiguous, the caller must use the probed address to pick the right assignment.
+    /// assignment is a period in which the agent was configured to probe a target with this name.
+    /// If this returns `true`, the caller must use the probed address to pick the right assignment.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
@@ -399,11 +400,12 @@ impl<'m> Assignments<'m> {
         may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
     }
 
-    /// Builds a table that maps a record's time to the target that was meant by `name` at that
-    /// time. Finding a record's target then takes only one lookup.
+    /// Builds a table that maps a record's time to the target that `name` referred to at that time.
+    /// With the table, finding a record's target takes only one lookup.
     fn slot(&self, name: &Name, probing: Probing) -> Slot {
-        // Collect the periods of all assignments and target configurations. The mapping from record
-        // time to target can only change where one of these periods starts or ends.
+        // Collect the periods in which each target was assigned to the agent, and in which each of
+        // its configurations applied. The target that a record belongs to can only change at the
+        // start or end of one of these periods.
         let mut spans = Vec::new();
         for (position, assignment) in self.all.iter().enumerate() {
             spans.push(assignment.span);

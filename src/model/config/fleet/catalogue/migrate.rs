@@ -29,7 +29,7 @@ use crate::model::{Name, Wall};
 struct Edit {
     until: Wall,
     defaults: Option<Defaults>,
-    /// The targets that the edit changed or removed.
+    /// The previous settings of the targets that the edit changed or removed.
     targets: Vec<FleetTarget>,
     /// The previous settings of the agents whose `anchors` the edit changed. Anchors are the
     /// targets that an agent uses to tell whether its uplink is down.
@@ -68,8 +68,8 @@ impl Catalogue {
     /// Creates a catalogue from the legacy file `fleet.edits`. `text` is the file's contents, which
     /// may be empty, and `fleet` is the result of those edits. Damaged lines are skipped.
     ///
-    /// The next call to [`Catalogue::updated`] completes the migration. `load_zone` must load the
-    /// time zone rules for the maintenance window that it is given.
+    /// The next call to [`Catalogue::updated`] completes the migration. `load_zone` is called to
+    /// load the time zone rules of each maintenance window.
     pub(crate) fn migrate(
         text: &str,
         fleet: &Fleet,
@@ -84,8 +84,8 @@ impl Catalogue {
             stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
         }
 
-        // Undo the edits, newest first, to build `changes`. In the end, `changes[0]` creates the
-        // oldest known state, and `changes[n]` holds what the nth edit changed.
+        // Build `changes` by undoing the edits, newest first. Once it is reversed, `changes[0]`
+        // creates the oldest known state, and `changes[n]` holds the changes made by the nth edit.
         let mut state = FleetState::new(fleet);
         let mut changes: Vec<Vec<Change>> = Vec::new();
         for (index, edit) in edits.iter().enumerate().rev() {
@@ -237,9 +237,8 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // If another target now has the renamed target's old name, assume that this edit
-            // created that other target. It can't have existed under that name earlier, because
-            // names are unique.
+            // If another target has taken over the old name, assume that this edit created it.
+            // Names are unique, so it can't have had that name before the edit.
             if let Some(successor) = self.holders.remove(was) {
                 after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }

@@ -45,7 +45,7 @@ pub(crate) const FORGOTTEN: &str = "forgotten-with-its-data";
 /// The end time that is used for a period that is still ongoing.
 const NEVER: Wall = Span::ALL.until;
 
-/// Values with the times from which they apply, oldest first.
+/// A list of values, each paired with the time at which it took effect, oldest first.
 type Dated<T> = Vec<(Wall, T)>;
 
 /// The history of all changes to a fleet's configuration. The default value is empty.
@@ -53,14 +53,14 @@ type Dated<T> = Vec<(Wall, T)>;
 pub struct Catalogue {
     /// The entries as stored on disk, oldest first. All other fields are derived from them.
     entries: Vec<Entry>,
-    /// The time since which the catalogue has recorded which agents probe each target. Earlier
-    /// entries were migrated from an older release.
+    /// When the catalogue began to record which agents probe each target. Earlier entries were
+    /// migrated from an older release.
     started: Option<Wall>,
-    /// The range of system clock values for which the entries' effective times are valid.
+    /// The range of system times within which the entries' effective times remain valid.
     ///
-    /// If the clock is set back, an entry's date can be in the future, and the entry is then
-    /// treated as taking effect earlier. The effective times must therefore be recomputed whenever
-    /// the clock crosses an entry's date.
+    /// After the clock is set back, an entry can have a timestamp in the future. Such an entry is
+    /// given an earlier effective time. The effective times must therefore be recomputed whenever
+    /// the clock crosses an entry's timestamp.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
@@ -130,16 +130,14 @@ impl Catalogue {
         at < self.started()
     }
 
-    /// Returns whether `target` was already in the fleet when an upgrade from an older release
-    /// created the catalogue (the history of changes to the fleet). Such a target is assumed to be
-    /// older than the catalogue.
+    /// Returns whether `target` was already in the fleet when the catalogue was created by an
+    /// upgrade from an older release. Such a target is assumed to predate the catalogue.
     pub(crate) fn was_migrated(&self, target: &CatalogueTarget) -> bool {
         self.predates(target.added())
             && self.started.is_none_or(|at| target.lifetime().contains(at))
     }
 
-    /// Returns when the catalogue (the history of fleet changes) began recording which agents probe
-    /// each target.
+    /// Returns when the catalogue began recording which agents probe each target.
     pub(crate) fn started(&self) -> Wall {
         self.started.unwrap_or(NEVER)
     }
@@ -179,8 +177,8 @@ impl Catalogue {
         self.get(name).filter(|target| target.is_listed())
     }
 
-    /// Iterates over the targets that have ever been called `name`, or whose unique label is
-    /// `name`. A label is the target's name, plus a suffix if another target has taken that name.
+    /// Iterates over the targets that have ever been called `name`, or whose label is `name`. A
+    /// target's label is its name, with a suffix if needed to make it unique.
     fn named(&self, name: &Name) -> impl Iterator<Item = &CatalogueTarget> + use<'_> {
         self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
     }
@@ -203,8 +201,9 @@ impl Catalogue {
     }
 
     /// Returns the current unique name of the target that was called `name` at time `stamp`.
-    /// Returns [`FORGOTTEN`] if that target was removed with `remove --with-data`, and `name`
-    /// unchanged if there was no such target.
+    ///
+    /// If that target was removed with `remove --with-data`, returns [`FORGOTTEN`]. If there was no
+    /// such target, returns `name` unchanged.
     pub(crate) fn current_name(&self, name: &Name, stamp: Wall) -> Name {
         match self.holder(name, stamp) {
             Some(target) if target.latest().is_forgotten => build::forgotten_label(),
@@ -224,8 +223,8 @@ impl Catalogue {
         latest.is_some_and(|(_, version)| version.is_forgotten)
     }
 
-    /// Redacts from `text` the names of everything that was removed with `remove --with-data`.
-    /// Names can be reused, so `at` gives the time when the text was written.
+    /// Redacts from `text` the names of everything that was removed with `remove --with-data`. `at`
+    /// is when the text was written, which matters because names can be reused.
     pub(crate) fn redact(&self, text: &str, at: Wall) -> String {
         replace_words(text, |word| {
             let name = word.parse().ok()?;
@@ -251,8 +250,8 @@ impl Catalogue {
         all
     }
 
-    /// Returns the history of an agent's `anchors` (targets that show whether its uplink works),
-    /// oldest first. Each item is a period and the targets' unique names.
+    /// Returns the targets that were used to test an agent's uplink over time, oldest first. Each
+    /// item holds a period and the unique names of the targets used in that period.
     pub(crate) fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
         let mut all = Vec::new();
         for (span, member) in self.presence(agent) {
@@ -334,8 +333,9 @@ impl Catalogue {
         spans
     }
 
-    /// Splits the lifetime of a target's configuration `version` wherever the target's list of
-    /// agents changed, and calls `visit` with each period and its list. `None` means all agents.
+    /// Calls `visit` with each list of agents that the target had while `version` of its
+    /// configuration was in effect, and with the period in which that list applied. A list of
+    /// `None` means all agents.
     fn visit_agents<'c>(
         &'c self,
         version: &'c Version,
@@ -409,8 +409,8 @@ impl Catalogue {
         Spans::new(gaps.collect())
     }
 
-    /// Returns the periods in which `agent` belonged to any group that `selection` selects. Periods that
-    /// `remove --with-data` has hidden are omitted.
+    /// Returns the periods in which `agent` belonged to a group in `selection`. Periods hidden by
+    /// `remove --with-data` are omitted.
     pub(crate) fn membership(&self, selection: &Selection, agent: &Name) -> Spans {
         let mut spans = Vec::new();
         for (group, members) in &self.groups {

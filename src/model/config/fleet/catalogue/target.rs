@@ -18,9 +18,9 @@ pub(super) struct Version {
     /// serves as the edit's ID.
     pub stamp: Wall,
     pub state: TargetState,
-    /// The group under which the results from this version of the target are reported. It differs
-    /// from the group in `state` if that group was later renamed, or if the target had no group at
-    /// the time and joined one later.
+    /// The group that reports use for this version's results. It differs from the group in `state`
+    /// if that group was later renamed, or if the target had no group at the time and joined one
+    /// later.
     pub group: Option<Name>,
     pub is_forgotten: bool,
 }
@@ -122,7 +122,7 @@ impl CatalogueTarget {
         &self.last_in(group).state.name
     }
 
-    /// Returns the target's most recent tags from its time in `group`, ignoring edits after
+    /// Returns the tags that the target last had while it was in `group`, ignoring edits after
     /// `until`.
     pub fn tags_in(&self, group: Option<&Name>, until: Wall) -> &[Name] {
         let in_group = || self.remembered().filter(|version| version.group.as_ref() == group);
@@ -151,8 +151,9 @@ impl CatalogueTarget {
         self.version_at(at).group.as_ref()
     }
 
-    /// Returns the periods of the target's history in order, each with the group to which that
-    /// period's results are attributed. Periods hidden by `remove --with-data` are omitted.
+    /// Returns the target's group membership over time, oldest first. Each item is a period and the
+    /// group to which its results are attributed. Periods hidden by `remove --with-data` are
+    /// omitted.
     pub fn groups(&self) -> Vec<(Span, Option<&Name>)> {
         let mut periods: Vec<(Span, Option<&Name>)> = Vec::new();
         for (era, version) in self.eras().filter(|(_, version)| !version.is_forgotten) {

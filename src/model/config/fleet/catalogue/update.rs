@@ -67,8 +67,8 @@ impl Catalogue {
     }
 
     /// Returns whether the latest edit was made while the system clock was behind, and the clock
-    /// has since caught up. This is detected by the edit's timestamp being earlier than that of a
-    /// preceding edit.
+    /// has since caught up. The clock is considered to have been behind if the edit has an earlier
+    /// timestamp than an edit before it.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
@@ -77,9 +77,9 @@ impl Catalogue {
     /// Returns the catalogue with `changes` appended as one edit.
     fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
-        // If the trailing entries have older timestamps than an earlier entry, reset their
-        // timestamps to `now`. A host without a real-time clock may have written them before its
-        // clock was set, and the wrong timestamps would cause results to be discarded.
+        // Reset the timestamps of any trailing entries that are older than a preceding entry to
+        // `now`. A host without a real-time clock may have written them before its clock was set,
+        // and the wrong timestamps would cause results to be discarded.
         let clocks = entries.iter().map(|entry| entry.clock);
         let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
         for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
@@ -199,7 +199,7 @@ impl Catalogue {
         diff_windows(current, &fleet.maintenance, next, changes);
     }
 
-    /// Returns a copy of the catalogue (the history of fleet changes) that hides:
+    /// Returns a copy of the catalogue in which the following are hidden:
     ///
     /// - the data of each group or removed target that matches `patterns`;
     /// - the names of the matching groups, unless they are still in use;
@@ -228,8 +228,8 @@ impl Catalogue {
         self.appended(changes, now)
     }
 
-    /// Returns a copy of the catalogue without the entries that became obsolete before the time
-    /// `horizon`, or `None` if there are no such entries.
+    /// Returns a copy of the catalogue without the entries that became obsolete before `horizon`,
+    /// or `None` if there is nothing to remove.
     pub(crate) fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
         let old = dates(&self.entries, now).partition_point(|at| *at < horizon);
         let mut superseded = HashSet::new();
@@ -280,8 +280,8 @@ impl Catalogue {
     }
 }
 
-/// Returns the item (such as a target, group or agent) that a change applies to, and whether that
-/// item exists afterwards. Returns `None` for changes that a later change can never make obsolete.
+/// Returns the target, group or other item that `change` applies to, and whether that item exists
+/// afterwards. Returns `None` if no later change can supersede `change`.
 fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     Some(match change {
         Change::Target(id, _) => (Subject::Target(*id), true),

@@ -120,9 +120,8 @@ fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) 
     }
 }
 
-/// Returns the part of `era` in which the maintenance window `known` applies to `target`, according
-/// to the window's target patterns. `era` is the period in which the target had the configuration
-/// `version`.
+/// Returns the part of `era` in which the patterns of the maintenance window `known` match
+/// `target`. `era` is the period in which `version` was the target's configuration.
 fn covered_part(
     known: &ListedWindow,
     target: &CatalogueTarget,
@@ -144,8 +143,8 @@ fn covered_part(
     }
 }
 
-/// Returns whether a maintenance window that was added retroactively, at time `entered`, covers an
-/// earlier `version` of a target.
+/// Returns whether a retroactive maintenance window covers an earlier `version` of a target.
+/// `entered` is the time at which the window was added.
 ///
 /// Name patterns are matched against the name that the target had at `entered`, not its name in
 /// `version`. A group pattern covers only the time that the target spent in the group.

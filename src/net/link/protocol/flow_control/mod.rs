@@ -15,8 +15,8 @@ use crate::model::{Epoch, Mono};
 pub const WINDOW_START: u64 = 64 * 1024;
 /// The smallest window, in bytes.
 pub const WINDOW_MIN: u64 = 16 * 1024;
-/// The send window may grow if an acknowledgement arrives within this time. The limit allows for
-/// the manager delaying acknowledgements by up to half a second, even on a fast link.
+/// The send window may grow if an acknowledgement arrives within this time. The value is generous
+/// because the manager may delay an acknowledgement by up to half a second, even on a fast link.
 pub const PROMPT_ACK: Duration = Duration::from_secs(2);
 /// An acknowledgement that takes longer than this shrinks the window.
 pub const LATE_ACK: Duration = Duration::from_secs(4);
@@ -26,7 +26,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 /// A batch of data that has been sent but not yet acknowledged.
 #[derive(Debug, Clone, Copy)]
 struct Batch {
-    /// The journal position (epoch and sequence number) of the batch's last record.
+    /// The epoch (agent run) of the batch's last record. `seq` is that record's sequence number.
     epoch: Epoch,
     seq: u64,
     /// When the batch's first bytes were sent.
@@ -88,8 +88,8 @@ impl SendWindow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last record, that is, since the last call to
-    /// [`SendWindow::mark`]. The peer only acknowledges records, so no pending acknowledgement
+    /// Returns the number of bytes sent since the last call to [`SendWindow::mark`], which marks
+    /// the end of a record. The peer only acknowledges records, so no pending acknowledgement
     /// covers these bytes.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
@@ -100,8 +100,8 @@ impl SendWindow {
         self.sent += bytes as u64;
     }
 
-    /// Notes that record `seq` is the last thing sent so far. When the peer acknowledges that
-    /// record, all data up to this point is known to have arrived.
+    /// Notes that the data sent so far ends with record `seq`. When the peer acknowledges that
+    /// record, all of this data is known to have arrived.
     pub fn mark(&mut self, epoch: Epoch, seq: u64, now: Mono) {
         let in_flight = self.sent - self.arrived;
         let last = self.batches.back_mut();
@@ -160,9 +160,9 @@ impl SendWindow {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };
-        // `acknowledge` shrinks the send window if an acknowledgement is late, assuming that the
-        // network is slow. A prompt answer to the window probe shows that the network did not cause
-        // the delay, so restore the window in that case.
+        // Save the send window's size, because `acknowledge` treats a late acknowledgement as a
+        // sign of a slow network and shrinks the window. If the window probe was answered promptly,
+        // the network is not slow, so the size is restored below.
         let window = self.window;
         self.acknowledge(batch.epoch, batch.seq, now);
         if now.since(sent_at) <= PROMPT_ACK {

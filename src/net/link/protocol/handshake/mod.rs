@@ -164,7 +164,8 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
+    /// Returns this side's `hello` message as a line, including proof that this side owns its ID.
+    /// The caller must encrypt the line.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
         let shared = identity.shared_secret(&self.their_public);
         let introduction = ProvenHello {

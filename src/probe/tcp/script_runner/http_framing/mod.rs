@@ -19,8 +19,7 @@ enum HttpPart {
     #[default]
     Other,
     Head,
-    /// The point just after an interim (1xx) response. That response is discarded when the next one
-    /// starts.
+    /// An interim (1xx) response has just ended. It is discarded when the next response starts.
     AfterInterim,
     /// Inside a body of known length. Holds the number of bytes remaining.
     Body(u64),
@@ -57,9 +56,9 @@ impl ResponseDecoder {
     /// Records bytes sent to the server, which may start a new request.
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
-            // These bytes don't start a request, but they may be the request body that a
-            // `100 Continue` asked for. An interim (1xx) response that has already started can't be
-            // the reply to that body, so mark it as stale.
+            // These bytes don't start a request, but may be a request body sent after `100
+            // Continue`. If an interim (1xx) response has already started, mark it as stale so that
+            // it isn't mistaken for the reply to this body.
             self.is_stale |= self.is_interim();
             return;
         };
@@ -100,8 +99,8 @@ impl ResponseDecoder {
         self.head_len > 0 && (self.status.is_none() || self.is_interim())
     }
 
-    /// Writes any incomplete line that is still buffered between chunks to `output`. Call this at
-    /// the end of the input. Returns whether anything was written.
+    /// If the input ended between two chunks with an incomplete line still buffered, writes that
+    /// line to `output`. Call this at the end of the input. Returns whether anything was written.
     pub fn flush(&mut self, output: &mut Vec<u8>) -> bool {
         let has_withheld = self.is_between_chunks() && !self.line.is_empty();
         if has_withheld {
