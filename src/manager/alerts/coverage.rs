@@ -216,9 +216,9 @@ impl AgentReview {
             return Some(Condition::Fine.since(ended_at.unwrap_or(observer.now)));
         };
         let mut targets = self.open().flat_map(|incident| &incident.targets);
-        let is_audible =
+        let should_report =
             self.has_news() || targets.any(|target| (observer.sight)(target) != Visibility::Muted);
-        is_audible.then_some(Condition::Trouble.since(since))
+        should_report.then_some(Condition::Trouble.since(since))
     }
 
     /// Returns one line that says which targets the agent can no longer check, which it can check
@@ -229,7 +229,7 @@ impl AgentReview {
             name => format!("agent {name}"),
         };
         let describe_open = |incident: &Incident, verb: &str| {
-            let targets = incident.names(observer, |sight| sight == Visibility::Lost)?;
+            let targets = incident.names(observer, |visibility| visibility == Visibility::Lost)?;
             if incident.cause == Blindness::Unassigned {
                 return Some(format!("{targets} cannot be checked: {}", incident.reason));
             }
@@ -239,7 +239,7 @@ impl AgentReview {
         parts.extend(self.opened.iter().filter_map(|new| describe_open(new, "cannot check")));
         for (incident, at) in &self.ended {
             let lasted = format_incident_length(at.since(incident.since));
-            let targets = incident.names(observer, |sight| sight != Visibility::Muted);
+            let targets = incident.names(observer, |visibility| visibility != Visibility::Muted);
             parts.extend(
                 targets.map(|names| format!("monitoring of {names} resumed after {lasted}")),
             );
@@ -252,10 +252,10 @@ impl AgentReview {
         if parts.is_empty() {
             return format!("{agent} has no unchecked targets left");
         }
-        let more = parts.len().saturating_sub(INCIDENTS_NAMED_MAX);
-        if more > 0 {
+        let omitted = parts.len().saturating_sub(INCIDENTS_NAMED_MAX);
+        if omitted > 0 {
             parts.truncate(INCIDENTS_NAMED_MAX);
-            parts.push(format!("and {more} more"));
+            parts.push(format!("and {omitted} more"));
         }
         parts.join("; ")
     }

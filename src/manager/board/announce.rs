@@ -107,17 +107,17 @@ pub(super) struct AnnouncedTarget {
 
 impl Board {
     /// Emits an event if `current` differs from the last condition that was announced for the
-    /// subject `what`.
+    /// given `subject`.
     ///
     /// Does nothing if the current condition is unknown (`None`).
     pub(super) fn announce(
         &mut self,
-        what: SubjectIndex,
+        subject: SubjectIndex,
         current: Option<TimedCondition>,
         now: Wall,
     ) {
         let Some(current) = current else { return };
-        let announced = match what {
+        let announced = match subject {
             SubjectIndex::Target(target) => &mut self.targets[target].announced,
             SubjectIndex::Certificate(target) => &mut self.targets[target].certificate,
             SubjectIndex::Agent(agent) => &mut self.agents[agent].announced,
@@ -130,12 +130,12 @@ impl Board {
 
         // Don't emit an event if the first condition seen is healthy, except for an agent. An
         // agent's first condition is always announced.
-        let is_agent = matches!(what, SubjectIndex::Agent(_));
+        let is_agent = matches!(subject, SubjectIndex::Agent(_));
         if previous.is_none() && current.condition == Condition::Fine && !is_agent {
             return;
         }
         let previous = previous.unwrap_or(Condition::Fine.since(current.since));
-        self.push_change(Change::new(self.subject(what), previous, current), now);
+        self.push_change(Change::new(self.subject(subject), previous, current), now);
     }
 
     /// Returns the current condition of a target.
@@ -167,8 +167,8 @@ impl Board {
     ///   a target that tests the agent's uplink.
     /// - It is uncertain whether the target itself is at fault. This delay is limited to
     ///   [`DOUBT_MAX`].
-    pub(super) fn is_held(&self, target: TargetNo, fact: TimedCondition, now: Wall) -> bool {
-        if fact.condition != Condition::Down || self.targets[target].announced_down().is_some() {
+    pub(super) fn is_held(&self, target: TargetNo, current: TimedCondition, now: Wall) -> bool {
+        if current.condition != Condition::Down || self.targets[target].announced_down().is_some() {
             return false;
         }
         let held_for = now.since(self.targets[target].held_since.unwrap_or(now));
@@ -304,8 +304,8 @@ impl Board {
     }
 
     /// Converts a `SubjectIndex` into a `Subject`, which identifies the target or agent by name.
-    pub(super) fn subject(&self, what: SubjectIndex) -> Subject {
-        match what {
+    pub(super) fn subject(&self, index: SubjectIndex) -> Subject {
+        match index {
             SubjectIndex::Target(target) => {
                 Subject::Target(self.target_config(target).name.clone())
             }

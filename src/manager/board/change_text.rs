@@ -54,8 +54,8 @@ impl Board {
             Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change, now),
             Some(SubjectIndex::Certificate(target)) => {
                 let zone = self.zone_of(SubjectIndex::Certificate(target));
-                let about = self.certificate(target).map(|found| describe(found, now, zone));
-                format!("certificate of {name} {}", about.unwrap_or_default())
+                let status = self.certificate(target).map(|certificate| describe(certificate, now, zone));
+                format!("certificate of {name} {}", status.unwrap_or_default())
             }
             Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
                 format!("{name} up, but {}", self.describe_partial_outage(target))
@@ -78,24 +78,26 @@ impl Board {
         group.and_then(|group| self.group_zones.get(group)).unwrap_or(&self.zone)
     }
 
+    /// Describes a change in a target's condition, and names the agents whose results agree with
+    /// the new condition.
     fn describe_target(&self, target: TargetNo, change: &Change) -> String {
         let name = &self.target_config(target).name;
         let rows = self.agreeing_rows(target, change.is.condition);
         let agents: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
         let total = self.plan.rows_of(target).len();
-        let mut from = describe_observers(&agents, total);
+        let mut observers = describe_observers(&agents, total);
         if agents.len() < total {
-            from += &format!(" ({} of {total})", agents.len());
+            observers += &format!(" ({} of {total})", agents.len());
         }
 
-        let after = duration_suffix(change);
+        let suffix = duration_suffix(change);
         match change.is.condition {
             Condition::Down => {
                 let cause = latest_result(&rows).map_or("", |last| &last.text);
-                with_cause(&format!("{name} down {from}"), cause)
+                with_cause(&format!("{name} down {observers}"), cause)
             }
             Condition::Flapping => {
-                format!("{name} flapping {from}: its outages are not reported one by one")
+                format!("{name} flapping {observers}: its outages are not reported one by one")
             }
             Condition::Slow => {
                 let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
@@ -106,17 +108,20 @@ impl Board {
                     format_duration,
                 );
                 let details: Vec<String> = latency.into_iter().chain(limits).collect();
-                with_cause(&format!("{name} slow {from}"), &details.join(", ")) + &after
+                with_cause(&format!("{name} slow {observers}"), &details.join(", ")) + &suffix
             }
-            _ => format!("{name} up {from}{after}"),
+            _ => format!("{name} up {observers}{suffix}"),
         }
     }
 
+    /// Describes a change in an agent's condition, such as a disconnection or a recovery, including
+    /// the cause if it is known.
     fn describe_agent(&self, agent: AgentNo, change: &Change, now: Wall) -> String {
         let Change { was, is, .. } = change;
         let link = self.agents[agent].link.as_ref();
-        let after = duration_suffix(change);
+        let suffix = duration_suffix(change);
         let description = match (is.condition, was.condition) {
+            // A reconnected agent still counts as away until its results arrive.
             (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
                 match self.lost_targets_of(agent).as_slice() {
                     [] => NOT_DELIVERING.to_string(),
@@ -131,22 +136,25 @@ impl Board {
                 link.and_then(|link| link.problems().next()).unwrap_or_default()
             }
             (_, Condition::UplinkDown) => {
-                let lost = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
+                let restored = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
                 let causes = self.describe_site_outage(agent, change, now).unwrap_or_default();
-                with_cause(&format!("has its {lost} again{after}"), &causes)
+                with_cause(&format!("has its {restored} again{suffix}"), &causes)
             }
-            (_, Condition::Trouble) => format!("works again{after}"),
+            (_, Condition::Trouble) => format!("works again{suffix}"),
             _ => match self.describe_site_outage(agent, change, now) {
                 Some(causes) => {
                     let lasted = format_incident_length(change.counted());
                     format!("is back after {lasted}: {causes}")
                 }
-                None => format!("connected{after}"),
+                None => format!("connected{suffix}"),
             },
         };
         format!("agent {} {description}", self.agents[agent].name)
     }
 
+    /// Describes an agent's loss of connectivity, worded to follow "agent NAME". Lists the targets
+    /// that test the agent's uplink or, if it has none, the measured network fault and the targets
+    /// whose latest probe did not succeed.
     fn describe_uplink_down(&self, agent: AgentNo) -> String {
         let anchors: Vec<&str> = self.plan.anchors[agent]
             .iter()
@@ -208,6 +216,7 @@ fn duration_suffix(change: &Change) -> String {
     let lasted = format_incident_length(change.counted());
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
+        // Late results show that the new condition began before the one that was announced.
         _ if is.since < was.since => ", and has been all along".to_string(),
         (was, Condition::Slow) => format!(", after {lasted} {was}"),
         (was @ (Condition::Slow | Condition::Flapping), _) => format!(" after {lasted} {was}"),

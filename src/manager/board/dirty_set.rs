@@ -62,12 +62,13 @@ impl Board {
     /// Evaluates everything that has changed, emits the resulting events, and returns whether there
     /// were any.
     ///
-    /// Call this after records have arrived, and at least once a second.
+    /// Call this after records have arrived, and at least once a second. Does nothing while stored
+    /// history is being loaded.
     pub fn settle(&mut self, now: Wall, muted: &Muted<'_>) -> bool {
         if self.is_loading_history {
             return false;
         }
-        let before = self.last_event();
+        let previous_event = self.last_event();
         self.run_round(now, muted);
         // Run the consistency check only occasionally. It re-evaluates everything, so running it in
         // every round would hide bugs in the timers that trigger re-evaluation.
@@ -75,7 +76,7 @@ impl Board {
         if now.0 / 1_000 % 5 == 0 {
             self.check_round(now, muted);
         }
-        self.last_event() > before
+        self.last_event() > previous_event
     }
 
     /// Queues every target and every agent-target pair for re-evaluation.
@@ -112,6 +113,7 @@ impl Board {
         // one in the queue is accurate.
         while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
+            // Mark the pair as having no timer, so that a new one can be set.
             row.stale_timer_at = Wall(0);
             let Some(later) = row.arm_stale_timer(at) else { break };
             self.dirty.stale.pop_first();
@@ -147,7 +149,7 @@ impl Board {
         self.announce_previous_recovery(target, now);
 
         let condition = self.target_condition(target, now);
-        let is_held = condition.is_some_and(|fact| self.is_held(target, fact, now));
+        let is_held = condition.is_some_and(|current| self.is_held(target, current, now));
         let held_since = &mut self.targets[target].held_since;
         if is_held {
             *held_since = Some(held_since.unwrap_or(now).min(now));
@@ -160,24 +162,25 @@ impl Board {
             self.certificate_condition(target, now),
             now,
         );
-        let (partly, partly_at) = self.evaluate_partial_outage(target, now);
-        self.announce(SubjectIndex::PartialOutage(target), partly, now);
+        let (partial_outage, partial_outage_at) = self.evaluate_partial_outage(target, now);
+        self.announce(SubjectIndex::PartialOutage(target), partial_outage, now);
         self.update_failing(target);
 
+        // These conditions can end without new input, so check again in the next round.
         if waits_for_backlog || is_held || self.timelines.target(target).flapping(now).is_some() {
             self.dirty.targets.insert(target);
         }
-        let days = self.plan.targets[target].rules.now.cert_days;
-        let expiry_step = self.certificate(target).and_then(|cert| next_warning(cert, days, now));
-        self.set_timer(target, expiry_step.into_iter().chain(partly_at).min());
+        let warning_days = self.plan.targets[target].rules.now.cert_days;
+        let next_warning_at = self.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
+        self.set_timer(target, next_warning_at.into_iter().chain(partial_outage_at).min());
     }
 
     /// Adds a target to [`DirtySet::failing`] if it has an announced problem, and removes it
     /// otherwise.
     fn update_failing(&mut self, target: TargetNo) {
-        let known = &self.targets[target];
-        let facts = [known.announced, known.certificate, known.partial_outage];
-        if facts.into_iter().flatten().all(TimedCondition::is_fine) {
+        let target_state = &self.targets[target];
+        let conditions = [target_state.announced, target_state.certificate, target_state.partial_outage];
+        if conditions.into_iter().flatten().all(TimedCondition::is_fine) {
             self.dirty.failing.remove(&target);
         } else {
             self.dirty.failing.insert(target);
@@ -224,16 +227,16 @@ impl Board {
     /// Updates which targets and agents are muted, if the active silences or maintenance windows
     /// have changed.
     fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
-        let open = muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
-        if self.dirty.muted.as_ref() != Some(&open) {
-            self.dirty.muted = Some(open);
+        let active = muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
+        if self.dirty.muted.as_ref() != Some(&active) {
+            self.dirty.muted = Some(active);
             for target in TargetNo::all(&self.targets) {
                 let cause = muted.cause(self.name_and_group(target), now);
-                let known = &mut self.targets[target];
-                if known.muted.is_some() && cause.is_none() {
-                    known.unmuted_at = now;
+                let target_state = &mut self.targets[target];
+                if target_state.muted.is_some() && cause.is_none() {
+                    target_state.unmuted_at = now;
                 }
-                known.muted = cause;
+                target_state.muted = cause;
             }
             self.update_unassigned_mutes(muted, now);
             for agent in &mut self.agents {
@@ -245,7 +248,7 @@ impl Board {
     /// Asserts that a full evaluation finds nothing that the incremental round missed.
     #[cfg(test)]
     fn check_round(&mut self, now: Wall, muted: &Muted<'_>) {
-        let known = |board: &Board| {
+        let capture_state = |board: &Board| {
             let agents = board.agents.iter().map(|agent| (agent.announced, agent.uplink_down));
             let targets = board.targets.iter().map(|t| (t.announced, t.certificate, t.muted));
             let all = TargetNo::all(&board.targets);
@@ -260,9 +263,9 @@ impl Board {
                 targets.zip(changes).collect::<Vec<_>>(),
             )
         };
-        let before = known(self);
+        let before = capture_state(self);
         self.mark_all_dirty();
         self.run_round(now, muted);
-        assert_eq!(known(self), before, "the incremental update differs from a full evaluation");
+        assert_eq!(capture_state(self), before, "the incremental update differs from a full evaluation");
     }
 }

@@ -19,11 +19,12 @@ const GAPS_MAX: usize = 256;
 
 impl Board {
     /// Recomputes which parts of a target's outages don't count as downtime, such as periods
-    /// without results and maintenance windows that are excluded from uptime.
+    /// without results and maintenance windows that are excluded from uptime. Sets
+    /// `has_unsaved_gaps` if they have changed.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         let timeline = self.timelines.target(target);
-        let known = &self.targets[target].gaps;
-        if known.is_empty() && timeline.changes.iter().all(|(_, state)| !is_problem(*state)) {
+        let old_gaps = &self.targets[target].gaps;
+        if old_gaps.is_empty() && timeline.changes.iter().all(|(_, state)| !is_problem(*state)) {
             return;
         }
         let first_result =
@@ -34,20 +35,20 @@ impl Board {
         // after that time, because late results may have filled some of them.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
-        for gap in known.iter().filter(|gap| gap.from < horizon) {
+        for gap in old_gaps.iter().filter(|gap| gap.from < horizon) {
             let is_open = gap.until > now;
             gaps.push(if is_open { Span { until: horizon, ..*gap } } else { *gap });
         }
         let complete = Span { from: horizon, until: Wall::LAST };
         gaps.extend(unmeasured_spans(timeline).into_iter().filter_map(|gap| gap.overlap(complete)));
         for outage in timeline.outages() {
-            let so_far = Span { until: outage.until.min(now), ..outage };
-            gaps.extend(muted.excluded(self.name_and_group(target), so_far));
+            let elapsed = Span { until: outage.until.min(now), ..outage };
+            gaps.extend(muted.excluded(self.name_and_group(target), elapsed));
         }
 
         let mut gaps = Vec::from(Spans::new(gaps));
         gaps.drain(..gaps.len().saturating_sub(GAPS_MAX));
-        if gaps != *known {
+        if gaps != *old_gaps {
             self.targets[target].gaps = gaps;
             self.has_unsaved_gaps = true;
         }

@@ -86,9 +86,9 @@ object_fields!(TargetState: target, condition, since);
 
 impl Board {
     /// Creates a `Board` from the state that was saved before a restart. It has no fleet yet.
-    pub fn from_saved(mut before: SavedAnnouncements) -> Board {
-        let events = std::mem::take(&mut before.events).into();
-        Board { events, ended: before.ended, saved_state: Some(before), ..Board::default() }
+    pub fn from_saved(mut saved: SavedAnnouncements) -> Board {
+        let events = std::mem::take(&mut saved.events).into();
+        Board { events, ended: saved.ended, saved_state: Some(saved), ..Board::default() }
     }
 
     /// Returns the recent events and announced conditions, to be saved for [`Board::from_saved`].
@@ -105,8 +105,8 @@ impl Board {
 
         for (target_no, target) in TargetNo::all(&self.targets).zip(&self.targets) {
             let name = &self.target_config(target_no).name;
-            let facts = [target.announced, target.certificate, target.partial_outage];
-            let failing = facts.into_iter().flatten().filter(|fact| !fact.is_fine());
+            let conditions = [target.announced, target.certificate, target.partial_outage];
+            let failing = conditions.into_iter().flatten().filter(|fact| !fact.is_fine());
             for TimedCondition { condition, since } in failing {
                 saved.targets.push(TargetState { target: name.clone(), condition, since });
             }
@@ -115,7 +115,7 @@ impl Board {
             }
             saved
                 .outages
-                .extend(target.finished_outages.iter().map(|ended| (name.clone(), *ended)));
+                .extend(target.finished_outages.iter().map(|outage| (name.clone(), *outage)));
         }
         for agent in &self.agents {
             if let Some(since) = agent.uplink_down {
@@ -129,51 +129,53 @@ impl Board {
     /// the current fleet. Also restores the finished outages of targets that were removed and have
     /// been added back.
     pub(super) fn restore_announced(&mut self) {
-        let before = self.saved_state.take();
+        let saved = self.saved_state.take();
         let catalogue = Arc::clone(&self.catalogue);
-        if before.is_some() {
+        // The saved state lists the outages that were already recorded. Any other outage was missed
+        // during the restart, so its notification must not be suppressed.
+        if saved.is_some() {
             for target in &mut self.targets {
                 target.is_new = false;
             }
         }
-        let before = before.unwrap_or_default();
-        let named_at = before.named_at.unwrap_or_default();
+        let saved = saved.unwrap_or_default();
+        let named_at = saved.named_at.unwrap_or_default();
 
-        for known in before.targets {
+        for saved_target in saved.targets {
             if let Some(target) =
-                self.plan.target_index(&catalogue.current_name(&known.target, named_at))
+                self.plan.target_index(&catalogue.current_name(&saved_target.target, named_at))
             {
                 let target = &mut self.targets[target];
-                let announced = match known.condition {
+                let announced = match saved_target.condition {
                     Condition::Certificate => &mut target.certificate,
                     Condition::Partly => &mut target.partial_outage,
                     _ => &mut target.announced,
                 };
-                *announced = Some(known.condition.since(known.since));
+                *announced = Some(saved_target.condition.since(saved_target.since));
             }
         }
-        for (name, (from, until)) in before.gaps.unwrap_or_default() {
+        for (name, (from, until)) in saved.gaps.unwrap_or_default() {
             if let Some(target) = self.plan.target_index(&catalogue.current_name(&name, named_at)) {
                 self.targets[target].gaps.push(Span { from, until });
             }
         }
 
-        let left = std::mem::take(&mut self.removed_outages).into_iter();
-        let saved = before
+        let removed = std::mem::take(&mut self.removed_outages).into_iter();
+        let saved_outages = saved
             .outages
             .into_iter()
-            .map(|(name, ended)| (catalogue.current_name(&name, named_at), ended));
-        for (name, ended) in left.chain(saved) {
+            .map(|(name, outage)| (catalogue.current_name(&name, named_at), outage));
+        for (name, outage) in removed.chain(saved_outages) {
             match self.plan.target_index(&name) {
-                Some(target) => self.targets[target].finished_outages.push(ended),
-                None => self.removed_outages.push((name, ended)),
+                Some(target) => self.targets[target].finished_outages.push(outage),
+                None => self.removed_outages.push((name, outage)),
             }
         }
         self.removed_outages.retain(|(name, _)| name.as_str() != FORGOTTEN);
         self.removed_outages
             .drain(..self.removed_outages.len().saturating_sub(REMOVED_OUTAGES_MAX));
 
-        for (agent, since) in before.uplink_down {
+        for (agent, since) in saved.uplink_down {
             if let Some(agent) = self.agent_mut(&agent) {
                 agent.uplink_down = Some(since);
                 agent.announced = Some(Condition::UplinkDown.since(since));
@@ -231,8 +233,8 @@ impl Board {
     /// that saw it, for example when probes were backing off. With the correction, a notification
     /// that is still delayed by `group_wait` states the same outage duration as the uptime report.
     pub(super) fn correct_last_recovery(&mut self, target: TargetNo) {
-        let known = &mut self.targets[target];
-        let Some(recorded) = known.finished_outages.last_mut() else { return };
+        let target_state = &mut self.targets[target];
+        let Some(recorded) = target_state.finished_outages.last_mut() else { return };
         let outages = self.timelines.target(target).outages();
         let Some(outage) = outages.iter().find(|outage| outage.contains(recorded.from)) else {
             return;
@@ -243,7 +245,7 @@ impl Board {
             return;
         }
 
-        if let Some(announced) = &mut known.announced {
+        if let Some(announced) = &mut target_state.announced {
             if announced.condition != Condition::Down && announced.since == recorded.until {
                 announced.since = outage.until;
             }
@@ -252,18 +254,20 @@ impl Board {
     }
 
     /// Records a target's newly finished outages. Returns `true` if some of them can't be recorded
-    /// yet, for example because an agent is still delivering its backlog.
+    /// yet, for example because an agent is still delivering its backlog. Also clears the target's
+    /// `is_new` flag.
     pub(super) fn record_finished_outages(
         &mut self,
         target: TargetNo,
         now: Wall,
         muted: &Muted<'_>,
     ) -> bool {
-        let known = &self.targets[target];
-        let mut new = self.timelines.target(target).outages();
-        new.retain(|outage| outage.until < Wall(u64::MAX) && !known.has_recorded(outage));
+        let target_state = &self.targets[target];
+        let mut unrecorded = self.timelines.target(target).outages();
+        // An outage that ends at `Wall(u64::MAX)` is still ongoing.
+        unrecorded.retain(|outage| outage.until < Wall(u64::MAX) && !target_state.has_recorded(outage));
         let (certain, pending): (Vec<Span>, Vec<Span>) =
-            new.into_iter().partition(|outage| self.is_certain(target, outage, now));
+            unrecorded.into_iter().partition(|outage| self.is_certain(target, outage, now));
         for outage in certain {
             self.record_outage(target, outage, now, muted);
         }
@@ -294,7 +298,9 @@ impl Board {
         self.targets[target].is_new || self.timelines.target(target).flapped_before(outage.from)
     }
 
-    /// Records a finished outage, and emits an event for it if it was never announced.
+    /// Records a finished outage, and emits an event for it if it was never announced. A muted or
+    /// suppressed outage gets no event, and the sequence number 0, so that no receiver is notified
+    /// of it.
     fn record_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
         let Span { from, until } = outage;
         // Use the target's mute state at the end of the outage, because that is when the
@@ -302,18 +308,18 @@ impl Board {
         let last_moment = until.before(Duration::from_millis(1));
         let is_muted = muted.cause(self.name_and_group(target), last_moment).is_some();
 
-        let mut ended = FinishedOutage { no: 0, from, until };
+        let mut finished = FinishedOutage { no: 0, from, until };
         if !is_muted && !self.is_suppressed(target, &outage) {
             self.ended += 1;
-            ended.no = self.ended;
+            finished.no = self.ended;
             if self.targets[target].announced_down().is_none_or(|since| since >= until) {
-                self.push_change(self.outage_change(target, &ended), now);
+                self.push_change(self.outage_change(target, &finished), now);
             }
         }
 
         let outages = &mut self.targets[target].finished_outages;
         outages.drain(..(outages.len() + 1).saturating_sub(ENDED_MAX));
-        outages.push(ended);
+        outages.push(finished);
     }
 
     /// Announces the target's recovery from its last announced outage, if a new outage has already
@@ -324,16 +330,16 @@ impl Board {
             return;
         }
         let Some((_, current_start)) = timeline.latest() else { return };
-        let known = &mut self.targets[target];
-        let Some(announced_start) = known.announced_down() else { return };
+        let target_state = &mut self.targets[target];
+        let Some(announced_start) = target_state.announced_down() else { return };
 
-        let earlier = known
+        let earlier = target_state
             .finished_outages
             .iter()
-            .rfind(|ended| announced_start < ended.until && ended.until <= current_start);
-        if let Some(ended) = earlier.copied() {
-            known.announced = Some(Condition::Fine.since(ended.until));
-            self.push_change(self.outage_change(target, &ended), now);
+            .rfind(|outage| announced_start < outage.until && outage.until <= current_start);
+        if let Some(outage) = earlier.copied() {
+            target_state.announced = Some(Condition::Fine.since(outage.until));
+            self.push_change(self.outage_change(target, &outage), now);
         }
     }
 

@@ -74,6 +74,8 @@ impl Board {
                 self.agents[index].guess = None;
                 continue;
             };
+            // A review that is further away than the longest interval means that the clock was set
+            // back.
             let is_due = now >= guess.review_at || guess.review_at.since(now) > REPEAT_INTERVAL;
             if is_due {
                 guess.is_overruled = self.has_witness(index, guess.since);
@@ -133,21 +135,21 @@ impl Board {
     /// Only results that arrived after `since` are used, because they prove that the other agent
     /// stayed connected.
     fn has_witness(&self, index: AgentNo, since: Wall) -> bool {
-        let mut lost = vec![0; self.agents.len()];
-        let mut reached = vec![0; self.agents.len()];
-        for own in RowNo::all(&self.rows) {
-            if self.plan.agents[own] != index || !is_lost(&self.rows[own]) {
+        let mut failing_counts = vec![0; self.agents.len()];
+        let mut reached_counts = vec![0; self.agents.len()];
+        for own_row in RowNo::all(&self.rows) {
+            if self.plan.agents[own_row] != index || !is_lost(&self.rows[own_row]) {
                 continue;
             }
-            for other in self.plan.rows_of(self.plan.target_of(own)) {
+            for other in self.plan.rows_of(self.plan.target_of(own_row)) {
                 let row = &self.rows[other];
                 if row.last_seen >= Some(since) {
-                    let counts = if is_lost(row) { &mut lost } else { &mut reached };
+                    let counts = if is_lost(row) { &mut failing_counts } else { &mut reached_counts };
                     counts[self.plan.agents[other]] += 1;
                 }
             }
         }
-        self.witnesses(index).any(|other| lost[other] >= SHARED_MIN && lost[other] > reached[other])
+        self.witnesses(index).any(|other| failing_counts[other] >= SHARED_MIN && failing_counts[other] > reached_counts[other])
     }
 }
 

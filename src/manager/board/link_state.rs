@@ -87,19 +87,19 @@ impl LinkState {
 
     /// Describes each problem that prevents the agent from working properly, most severe first.
     pub fn problems(&self) -> impl Iterator<Item = String> {
-        let mut troubles = Vec::new();
+        let mut problems = Vec::new();
         if !self.spool_error.is_empty() {
-            troubles.push(with_cause("cannot store results", &self.spool_error));
+            problems.push(with_cause("cannot store results", &self.spool_error));
         }
         if let Some(cause) = &self.unstored {
-            troubles.push(format!("keeps its results {cause}"));
+            problems.push(format!("keeps its results {cause}"));
         }
         if let Some(cause) = &self.rejected {
-            troubles.push(with_cause("rejected its configuration", cause));
+            problems.push(with_cause("rejected its configuration", cause));
         }
-        troubles.extend(self.describe_unresolved());
-        troubles.extend(self.limitations.as_deref().and_then(Limitations::describe));
-        troubles.into_iter()
+        problems.extend(self.describe_unresolved());
+        problems.extend(self.limitations.as_deref().and_then(Limitations::describe));
+        problems.into_iter()
     }
 
     fn describe_unresolved(&self) -> Option<String> {

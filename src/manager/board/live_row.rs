@@ -160,6 +160,7 @@ impl LiveRow {
             self.usable_at = at;
             let surplus = (self.recent.len() + 1).saturating_sub(RECENT_MAX);
             self.recent.drain(..surplus);
+            // Store at least 1 microsecond, because zero would be read as a failed probe.
             let latency = answered_us.map(|us| u32::try_from(us).unwrap_or(u32::MAX).max(1));
             self.recent.push_back(latency.and_then(NonZeroU32::new));
         }
@@ -178,8 +179,8 @@ impl LiveRow {
         }
     }
 
-    /// Stores the certificate from `sample`. Also stores the sample's latency and error, unless the
-    /// agent has already reported a newer result.
+    /// Stores the certificate and the address scope from `sample`. Also stores the sample's latency
+    /// and error, unless the agent has already reported a newer result.
     pub fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
             self.resolved_scope = Some(AddressScope::classify(addr.ip(), |_| false));
@@ -203,13 +204,13 @@ impl LiveRow {
     /// If `is_behind` is set, the result is provisional until the agent has delivered its backlog.
     pub fn apply_latest_result(
         &mut self,
-        finding: RowResult,
+        result: RowResult,
         began: Wall,
         manager_time: impl Fn(Wall) -> Wall,
         is_behind: bool,
     ) {
-        let seen = manager_time(finding.at);
-        let ok = finding.why.is_none();
+        let probed_at = manager_time(result.at);
+        let is_success = result.why.is_none();
         self.reported = true;
 
         // Compare success or failure as well as the timestamp, because different results share a
@@ -217,27 +218,27 @@ impl LiveRow {
         let is_duplicate = self
             .last
             .as_ref()
-            .is_some_and(|last| last.at == finding.at && last.why.is_none() == ok);
+            .is_some_and(|last| last.at == result.at && last.why.is_none() == is_success);
         if is_duplicate {
-            self.last_seen = self.last_seen.max(Some(seen));
+            self.last_seen = self.last_seen.max(Some(probed_at));
             return;
         }
 
         let interval = self.target.interval;
         let (new_results, since) = match &self.last {
-            Some(last) if (began..finding.at).contains(&last.at) => {
-                (count_intervals(finding.at.since(last.at), interval), finding.at)
+            Some(last) if (began..result.at).contains(&last.at) => {
+                (count_intervals(result.at.since(last.at), interval), result.at)
             }
             // Estimate the number of results: one at `began`, plus one for each probe interval that
             // has passed since then.
-            _ => (count_intervals(finding.at.since(began), interval).saturating_add(1), began),
+            _ => (count_intervals(result.at.since(began), interval).saturating_add(1), began),
         };
         let streak = Streak {
-            answered_us: ok.then_some(finding.us),
+            answered_us: is_success.then_some(result.us),
             packets: None,
             // Count consecutive successes as one result, because only the latency of the last one
             // is known.
-            count: if ok { 1 } else { new_results.max(1) },
+            count: if is_success { 1 } else { new_results.max(1) },
             since: manager_time(since),
         };
 
@@ -245,13 +246,13 @@ impl LiveRow {
             self.present.get_or_insert_with(|| Box::new(self.timeline.clone()));
         }
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
-        match finding.why {
-            Some(why) if why.is_agent_side() => timeline.record_unknown(seen),
-            _ => timeline.apply_streak(streak, seen),
+        match result.why {
+            Some(why) if why.is_agent_side() => timeline.record_unknown(probed_at),
+            _ => timeline.apply_streak(streak, probed_at),
         }
         timeline.keep_latest(CHANGES_MAX);
-        self.mark_seen(seen, ok);
-        self.set_last(finding);
+        self.mark_seen(probed_at, is_success);
+        self.set_last(result);
     }
 
     fn set_last(&mut self, result: RowResult) {

@@ -186,7 +186,8 @@ impl Board {
     /// Applies an agent's latest result for each target. `seq` is the sequence number of the
     /// agent's newest record when it sent them.
     ///
-    /// The results are ignored if newer records have already arrived.
+    /// The results are ignored if newer records have already arrived. If records up to `seq` are
+    /// still outstanding, the results are provisional until those records arrive.
     pub fn apply_latest_results(
         &mut self,
         name: &Name,
@@ -197,7 +198,7 @@ impl Board {
     ) {
         let Some(agent) = self.agent_mut(name) else { return };
         let is_behind = match agent.newest {
-            Some((known, newest)) if known == epoch && newest > seq => return,
+            Some((newest_epoch, newest)) if newest_epoch == epoch && newest > seq => return,
             newest => newest != Some((epoch, seq)),
         };
         agent.awaited_record = is_behind.then_some((epoch, seq));
@@ -224,7 +225,7 @@ impl Board {
         }
     }
 
-    /// Applies a live record from an agent.
+    /// Applies a live record from an agent. For a probe result, also records its arrival time.
     ///
     /// `manager_time` converts the agent's timestamps to the manager's clock.
     pub fn record(
@@ -272,7 +273,7 @@ impl Board {
     ) -> Option<RowNo> {
         let agent_no = *self.agent_nos.get(name)?;
         let agent = &mut self.agents[agent_no];
-        let plan = &self.plan;
+        let layout = &self.plan;
         let recorded_at = manager_time(record.at);
         agent.newest = Some((epoch, record.seq));
         agent.matcher.observe(epoch, record, recorded_at, &mut |_, _| None);
@@ -283,8 +284,8 @@ impl Board {
         let has_restarted = agent.records.route(
             record,
             manager_time,
-            |target: &Name, at| plan.row(agent_no, &agent.matcher.target(target, at)?.label),
-            |row| plan.targets[plan.target_of(row)].host,
+            |target: &Name, at| layout.row(agent_no, &agent.matcher.target(target, at)?.label),
+            |row| layout.targets[layout.target_of(row)].host,
             &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
                 let row = &mut self.rows[row_no];
                 row.apply_record(at.min(now), row_record);
@@ -305,8 +306,8 @@ impl Board {
         }
 
         if let Body::Note { target, text, .. } = &record.body {
-            let known = agent.matcher.target(target, recorded_at);
-            if let Some(row) = known.and_then(|known| plan.row(agent_no, &known.label)) {
+            let matched = agent.matcher.target(target, recorded_at);
+            if let Some(row) = matched.and_then(|matched| layout.row(agent_no, &matched.label)) {
                 self.rows[row].note = (!text.is_empty()).then(|| text.as_str().into());
             }
         }

@@ -36,9 +36,9 @@ impl Board {
     /// Only targets that are up are returned. Each comes with the agents that can currently reach
     /// it, so that the caller can restrict ("pin") the target to those agents.
     pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
-        let mut found = Vec::new();
+        let mut to_pin = Vec::new();
         if !origin.is_outside() {
-            return found;
+            return to_pin;
         }
         for target in TargetNo::all(&self.targets) {
             if self.timelines.target(target).state().is_responding() != Some(true) {
@@ -52,16 +52,16 @@ impl Board {
                 Some(AddressScope::Public) | None => false,
             });
             if is_foreign {
-                found.push(self.probed_from(target, &reaching));
+                to_pin.push(self.probed_from(target, &reaching));
             }
         }
-        found
+        to_pin
     }
 
     /// Returns the targets that have a private address and are probed from several networks, each
     /// with the agents that probe it.
     pub(crate) fn ambiguous_targets(&self) -> Vec<ProbedFrom> {
-        let mut found = Vec::new();
+        let mut ambiguous = Vec::new();
         for target in TargetNo::all(&self.targets) {
             let mut rows: Vec<RowNo> = self.plan.rows_of(target).collect();
             rows.retain(|row| {
@@ -69,10 +69,10 @@ impl Board {
                     && self.network_of(*row).is_some()
             });
             if rows.windows(2).any(|pair| self.network_of(pair[0]) != self.network_of(pair[1])) {
-                found.push(self.probed_from(target, &rows));
+                ambiguous.push(self.probed_from(target, &rows));
             }
         }
-        found
+        ambiguous
     }
 
     /// Returns whether the target was responding, according to the latest known state of the

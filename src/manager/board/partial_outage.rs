@@ -39,15 +39,15 @@ impl Board {
             self.targets[target].differs_since.get_or_insert(now);
         }
 
-        let known = &self.targets[target];
-        let was_partial = known.partial_outage.is_some_and(|fact| !fact.is_fine());
+        let target_state = &self.targets[target];
+        let was_partial = target_state.partial_outage.is_some_and(|fact| !fact.is_fine());
         let rows = self.plan.rows_of(target).map(|row| self.timelines.row(row));
         let disagree_since = rows
             .clone()
             .filter(|row| row.state() == State::Down)
             .filter_map(Timeline::latest)
             .map(|(_, since)| since)
-            .chain(known.differs_since)
+            .chain(target_state.differs_since)
             .min();
         let Some(since) = disagree_since else {
             if was_partial && rows.clone().any(may_still_be_down) {

@@ -16,6 +16,7 @@ impl Board {
     ///
     /// A renamed target keeps its state, but a renamed agent does not.
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
+        // `Wall(0)` means that this is the first fleet configuration since the manager started.
         if self.started_at == Wall(0) {
             self.started_at = now;
         }
@@ -62,26 +63,26 @@ impl Board {
     }
 
     /// Builds the state of each agent in the fleet, and of each agent-target pair. Existing pairs
-    /// are taken from `known`, which is keyed by agent and target name.
+    /// are taken from `old_rows`, which is keyed by agent and target name.
     fn rebuild_rows(
         &mut self,
         fleet: &Fleet,
-        mut known: HashMap<(Name, Name), LiveRow>,
+        mut old_rows: HashMap<(Name, Name), LiveRow>,
         now: Wall,
     ) {
         let agents = std::mem::take(&mut self.agents).into_iter();
-        let mut agents: HashMap<Name, LiveAgent> = agents.map(|a| (a.name.clone(), a)).collect();
+        let mut agents: HashMap<Name, LiveAgent> = agents.map(|agent_state| (agent_state.name.clone(), agent_state)).collect();
         for FleetAgent { name, .. } in &fleet.agents {
-            let before = agents.remove(name).unwrap_or_default();
+            let old_agent = agents.remove(name).unwrap_or_default();
             let mut agent =
-                LiveAgent { name: name.clone(), groups: fleet.groups_of(name), ..before };
+                LiveAgent { name: name.clone(), groups: fleet.groups_of(name), ..old_agent };
             agent.records.set_anchors(&self.catalogue, name);
             agent.matcher.set_catalogue(&self.catalogue, AgentNames::only(name));
-            for watched in fleet.watched_by(name) {
-                let old = known.remove(&(name.clone(), watched.target.name.clone()));
-                self.rows.push(match old {
-                    Some(row) => row.reconfigured(watched),
-                    None => LiveRow::new(name.clone(), watched, now),
+            for monitored in fleet.watched_by(name) {
+                let old_row = old_rows.remove(&(name.clone(), monitored.target.name.clone()));
+                self.rows.push(match old_row {
+                    Some(row) => row.reconfigured(monitored),
+                    None => LiveRow::new(name.clone(), monitored, now),
                 });
             }
             self.agents.push(agent);
@@ -90,8 +91,8 @@ impl Board {
 
     /// Sorts and indexes the agent-target pairs, rebuilds the list of targets, and schedules a full
     /// evaluation. Targets that are still in the fleet keep their previous state, which is taken
-    /// from `known`.
-    fn rebuild_targets(&mut self, fleet: &Fleet, mut known: HashMap<Name, AnnouncedTarget>) {
+    /// from `old_targets`. The finished outages of the other targets move to `removed_outages`.
+    fn rebuild_targets(&mut self, fleet: &Fleet, mut old_targets: HashMap<Name, AnnouncedTarget>) {
         self.rows.shrink_to_fit();
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
         let agent_names = self.agents.iter().map(|agent| agent.name.clone());
@@ -104,12 +105,12 @@ impl Board {
         );
 
         for target in TargetNo::all(&self.plan.targets) {
-            let previous = known.remove(&self.target_config(target).name).unwrap_or_default();
+            let previous = old_targets.remove(&self.target_config(target).name).unwrap_or_default();
             self.targets.push(AnnouncedTarget { is_new: true, ..previous });
         }
-        for (name, removed) in known {
+        for (name, removed) in old_targets {
             self.removed_outages
-                .extend(removed.finished_outages.into_iter().map(|ended| (name.clone(), ended)));
+                .extend(removed.finished_outages.into_iter().map(|outage| (name.clone(), outage)));
         }
 
         self.timelines = FleetTimelines::new(&self.plan);

@@ -24,6 +24,9 @@ pub enum VisibleTrouble {
 }
 
 impl Board {
+    /// Returns which of the problems of the agent `name` may be shown to a receiver that is
+    /// subscribed to the targets in `selection`. A restricted description covers only the most
+    /// severe problem that concerns those targets.
     pub(super) fn visible_trouble(&self, name: &Name, selection: &Selection) -> VisibleTrouble {
         let agent = self.agent_nos.get(name).map(|agent| &self.agents[*agent]);
         let Some(link) = agent.and_then(|agent| agent.link.as_ref()) else {
@@ -46,6 +49,7 @@ impl Board {
 /// the `selected` targets.
 fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) -> LinkState {
     let mut restricted = link.clone();
+    // Hide the reason for the rejection, because it can quote other targets' addresses.
     if let Some(reason) = &mut restricted.rejected {
         reason.clear();
     }
@@ -55,9 +59,9 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     // name only some of them. Assume that any selected target with a host name could be among the
     // rest.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
-    let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
+    let with_host_name = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
-    restricted.unresolved = (listed + unlisted).min(named.count() as u64);
+    restricted.unresolved = (listed + unlisted).min(with_host_name.count() as u64);
 
     // Discard `limitations`, the list of targets that the agent can't check as configured, unless
     // it includes a selected target. Keeping the whole list is safe, because the names of

@@ -65,13 +65,13 @@ impl Board {
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
-            let known = &self.targets[target];
-            let Some(since) = known.lost_at else { continue };
-            if known.muted.is_some() {
+            let target_state = &self.targets[target];
+            let Some(since) = target_state.lost_at else { continue };
+            if target_state.muted.is_some() {
                 continue;
             }
 
-            let first = spots.len();
+            let first_spot = spots.len();
             let mut due = since;
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
@@ -83,7 +83,7 @@ impl Board {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
             }
-            for spot in &mut spots[first..] {
+            for spot in &mut spots[first_spot..] {
                 spot.due = due;
             }
         }
@@ -104,6 +104,8 @@ impl Board {
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
+    /// Builds the report that the agent of the agent-target pair `index` can't check its target.
+    /// `since` is when the target's state became stale or unknown.
     fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'_> {
         let Diagnosis { cause, due } = diagnosis;
         let row = &self.rows[index];
@@ -123,6 +125,8 @@ impl Board {
         }
     }
 
+    /// Collects the facts needed to diagnose why the agent of the agent-target pair `index` can't
+    /// tell the target's state. `lost_at` is when that state became stale or unknown.
     fn evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
         let row = &self.rows[index];
         let agent = &self.agents[self.plan.agents[index]];
@@ -166,13 +170,14 @@ impl Board {
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let state = self.timelines.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
-        let known = &mut self.targets[target];
+        let target_state = &mut self.targets[target];
         if is_lost {
-            known.lost_at.get_or_insert(now);
+            target_state.lost_at.get_or_insert(now);
             self.dirty.lost.insert(target);
         } else {
-            if known.lost_at.take().is_some() || known.visible_at == Wall(0) {
-                known.visible_at = now;
+            // `Wall(0)` means that the target's state has never been known before.
+            if target_state.lost_at.take().is_some() || target_state.visible_at == Wall(0) {
+                target_state.visible_at = now;
             }
             self.dirty.lost.remove(&target);
         }
@@ -184,14 +189,14 @@ impl Board {
         let Some(target) = self.plan.target_index(name) else {
             return self.unassigned_visibility(name);
         };
-        let known = &self.targets[target];
+        let target_state = &self.targets[target];
         // After a restart, the target's state is restored from the stored history and may be out of
         // date. Don't rely on it until an agent has reported on the target.
         let is_confirmed = self.plan.rows_of(target).any(|row| self.rows[row].reported);
-        if known.muted.is_some() {
+        if target_state.muted.is_some() {
             Visibility::Muted
-        } else if is_confirmed && known.lost_at.is_none() && known.visible_at > Wall(0) {
-            Visibility::Visible(known.visible_at)
+        } else if is_confirmed && target_state.lost_at.is_none() && target_state.visible_at > Wall(0) {
+            Visibility::Visible(target_state.visible_at)
         } else {
             Visibility::Lost
         }
@@ -200,18 +205,18 @@ impl Board {
     /// Records that the agent is delivering results, if `body` is a probe result or a notice that a
     /// probe was skipped for lack of resources. Other records are ignored.
     pub(super) fn record_delivery(&mut self, name: &Name, body: &Body, now: Wall) {
-        let skipped = match body {
+        let skipped_target = match body {
             Body::Result(_) => None,
             Body::Skip { target, why: SkipReason::Host, .. } => Some(target),
             _ => return,
         };
         let Some(agent) = self.agent_mut(name) else { return };
         agent.has_delivered = true;
-        let Some(target) = skipped else {
+        let Some(target) = skipped_target else {
             agent.result_at = Some(now);
             return;
         };
-        let label = agent.matcher.target(target, now).map(|known| known.label.clone());
+        let label = agent.matcher.target(target, now).map(|matched| matched.label.clone());
         if let Some(row) = label.and_then(|label| self.row_of(name, &label)) {
             self.rows[row].is_skipped = true;
         }
@@ -220,7 +225,9 @@ impl Board {
     /// Emits an event if an agent's condition has changed.
     ///
     /// An agent that has reconnected is still reported as disconnected until its results arrive,
-    /// because a link can be good enough to connect but too poor to deliver data.
+    /// because a link can be good enough to connect but too poor to deliver data. The announcement
+    /// is also delayed briefly while the cause of a disconnection is being determined, or while
+    /// other agents may still disprove a suspected internet outage.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
         let is_undecided = self.awaits_results(index, now)
             || self.awaits_cause(index, now)
@@ -228,11 +235,11 @@ impl Board {
         if is_undecided {
             return;
         }
-        let before = self.agents[index].announced.map(|was| was.condition);
+        let previous = self.agents[index].announced.map(|announced| announced.condition);
         self.announce(SubjectIndex::Agent(index), self.agents[index].condition(now), now);
         let agent = &mut self.agents[index];
-        if let Some(before @ (Condition::Away | Condition::UplinkDown)) = before {
-            if !agent.has_condition(before) {
+        if let Some(previous @ (Condition::Away | Condition::UplinkDown)) = previous {
+            if !agent.has_condition(previous) {
                 agent.resumed_at = now;
             }
         }
@@ -276,7 +283,9 @@ impl Board {
     }
 
     /// Describes, for each agent, how many targets it can't check and why. Causes that are already
-    /// reported as a problem of the agent itself are omitted.
+    /// reported as a problem of the agent itself are omitted. So are problems that are still within
+    /// their grace period. An agent that has reconnected but delivers no results gets a note that
+    /// says so.
     pub(super) fn blindness_notes(&self, now: Wall) -> HashMap<&Name, Vec<String>> {
         let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
         for spot in self.blind_spots() {
@@ -368,6 +377,8 @@ impl LiveRow {
         })
     }
 
+    /// Classifies the outcome of the latest probe, ignoring a result that is stale. `state` is the
+    /// target's state as this agent sees it.
     fn latest_probe(&self, state: State) -> LatestProbe {
         let is_stale = state == State::Stale || self.is_stale;
         let current = if is_stale { None } else { self.last.as_ref() };

@@ -115,12 +115,14 @@ impl Board {
         let is_pending = agent.site.lost_at.is_some() || !agent.has_caught_up(link, now);
         is_pending
             && link.backlog_end.is_some()
+            // A shorter absence is an ordinary restart, which needs no explanation.
             && link.since.since(away.since) >= RESTART_MAX
             && now.since(link.since) < CAUSE_WITHIN
     }
 
     /// Determines the cause of an agent's latest disconnection, once the agent has reconnected and
-    /// delivered its backlog.
+    /// delivered its backlog. Adds the disconnection to the agent's history, and logs the cause if
+    /// the reconnection has already been announced.
     pub(super) fn review_absence(&mut self, index: AgentNo, now: Wall) {
         let agent = &self.agents[index];
         let Some(from) = agent.site.lost_at else { return };
@@ -225,6 +227,8 @@ impl Board {
         for other in AgentNo::all(&self.agents).filter(|other| *other != index) {
             let agent = &self.agents[other];
             if agent.name.as_str() == BUILT_IN {
+                // The built-in agent runs on the manager's host, so it shares the manager's
+                // outages.
                 if !self.site_outages(other, span, now).is_empty() {
                     return true;
                 }
@@ -237,6 +241,8 @@ impl Board {
                     lost_at.any(|at| at.since(span.from).max(span.from.since(at)) < SIGNIFICANT);
             }
         }
+        // Blame the manager if another agent was lost at about the same time, and no remote agent
+        // stayed connected.
         others_lost && !others_stayed
     }
 
@@ -274,7 +280,7 @@ impl Board {
             // The message already says that the network was down, so add a cause only if the agent
             // measured it rather than guessed it.
             outages
-                .retain(|outage| outage.evidence.is_some_and(|found| found != PathEvidence::Guess));
+                .retain(|outage| outage.evidence.is_some_and(|evidence| evidence != PathEvidence::Guess));
         }
         describe_causes(&outages)
     }

@@ -188,17 +188,17 @@ impl<'a> TargetStatus<'a> {
     pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
-        let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
+        let latest_row = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
         // Don't show an error if the target's overall state is up or slow. In those states, a
         // failure of the latest probe is an isolated one.
-        let cause = if matches!(overall.state, State::Up | State::Slow) { None } else { last };
+        let failed_row = if matches!(overall.state, State::Up | State::Slow) { None } else { latest_row };
         Some(TargetStatus {
             name: target,
             address,
             overall: *overall,
-            last_us: last.and_then(|row| row.us),
-            why: cause.and_then(|row| row.why),
-            text: cause.map(|row| &*row.text).unwrap_or_default(),
+            last_us: latest_row.and_then(|row| row.us),
+            why: failed_row.and_then(|row| row.why),
+            text: failed_row.map(|row| &*row.text).unwrap_or_default(),
             certificate: worst(rows.iter().filter_map(|row| row.certificate.as_ref())),
             latest: recent_stats(&rows),
             loss: highest_loss(rows.iter().map(|row| row.loss)),
@@ -314,9 +314,11 @@ impl Board {
         rows.into_iter().flatten().map(|row| self.row_status(row, overall, now)).collect()
     }
 
-    fn row_status(&self, no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
-        let row = &self.rows[no];
-        let timeline = self.timelines.row(no);
+    /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
+    /// combined status.
+    fn row_status(&self, row_no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
+        let row = &self.rows[row_no];
+        let timeline = self.timelines.row(row_no);
         let state = timeline.state();
         let last = row.last.as_ref();
         RowStatus {
@@ -339,6 +341,7 @@ impl Board {
         }
     }
 
+    /// Returns a target's status, combined across all its agents.
     fn overall(&self, target: TargetNo, now: Wall) -> OverallStatus {
         let timeline = self.timelines.target(target);
         let state = timeline.state();
@@ -377,6 +380,7 @@ impl AgentStatus {
     /// Describes the packet loss at the agent's location, or returns `None` if it is unknown or
     /// below one percent.
     pub(crate) fn describe_loss(&self) -> Option<String> {
+        // The unit is hundredths of a percent.
         if self.loss.hundredths()? < 100 {
             return None;
         }

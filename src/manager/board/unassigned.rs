@@ -40,11 +40,11 @@ impl Board {
     /// Updates the list of targets in `fleet` that no agent probes. The agent-target pairs in
     /// `self.rows` must already be up to date.
     pub(super) fn update_unassigned(&mut self, fleet: &Fleet, now: Wall) {
-        let known: HashMap<Name, Wall> =
+        let unassigned_since: HashMap<Name, Wall> =
             self.unassigned.drain(..).map(|target| (target.name, target.since)).collect();
         for target in &fleet.targets {
             if self.plan.target_index(&target.name).is_none() {
-                let since = known.get(&target.name).copied().unwrap_or(now);
+                let since = unassigned_since.get(&target.name).copied().unwrap_or(now);
                 self.unassigned.push(UnassignedTarget::new(fleet, target, since));
             }
         }
@@ -85,6 +85,8 @@ impl UnassignedTarget {
         }
     }
 
+    /// Builds the report that this target can't be checked. The report is due after a grace period,
+    /// which is longer if the target's agent has been invited but has not joined yet.
     fn blind_spot(&self) -> BlindSpot<'_> {
         let cause = Blindness::Unassigned;
         let (reason, grace) = if self.awaits_invited_agent {

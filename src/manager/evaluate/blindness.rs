@@ -120,10 +120,12 @@ pub(crate) struct Diagnosis {
 /// Returns why an agent can't tell whether a target is up or down, or `None` if it can.
 pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let cause = cause(evidence)?;
-    let due = excused_until(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));
+    let due = grace_period_end(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));
     Some(Diagnosis { cause, due })
 }
 
+/// Returns the reason why an agent provides no state for a target, or `None` if the agent sees the
+/// target as up, slow or unreachable. If several reasons apply, the first match below wins.
 fn cause(evidence: &Evidence) -> Option<Blindness> {
     if matches!(evidence.state, State::Up | State::Slow | State::Unreachable) {
         return None;
@@ -142,7 +144,8 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
     Some(cause)
 }
 
-fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
+/// Returns when the grace period for `cause` ends, or `Wall(0)` if that cause has none.
+fn grace_period_end(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
     // The deadline for a new target's first result. It allows for many targets being added at once.
     let first_result = evidence.started_at.after(evidence.first_within);
@@ -163,9 +166,9 @@ fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
             evidence.lost_at.max(next_probe).after(RESULT_GRACE)
         }
         Blindness::NoNetwork | Blindness::Undecided => {
-            let probes = evidence.interval.saturating_mul(evidence.down_after) + evidence.timeout;
+            let decision_time = evidence.interval.saturating_mul(evidence.down_after) + evidence.timeout;
             let from = evidence.lost_at.max(evidence.started_at).max(evidence.resumed_at);
-            from.after(probes + RESULT_GRACE)
+            from.after(decision_time + RESULT_GRACE)
         }
     }
 }

@@ -93,18 +93,18 @@ impl RecordRouter {
         let emit_by_name = &mut by_name(&find, emit);
         match &record.body {
             Body::Summary { of: summaries, .. } => {
-                for sums in summaries {
-                    let ends = [manager_time(sums.from), manager_time(sums.to)];
-                    if ends.into_iter().all(|at| find(&sums.target, at).is_none()) {
+                for summary in summaries {
+                    let ends = [manager_time(summary.from), manager_time(summary.to)];
+                    if ends.into_iter().all(|at| find(&summary.target, at).is_none()) {
                         continue;
                     }
                     // Derive the summary's start from its end and duration instead of converting it
                     // directly. If `manager_time` clamps the end to the present, the start then
                     // moves back too, so that no result is dated in the future.
-                    let from = manager_time(sums.to).before(sums.to.since(sums.from));
+                    let from = manager_time(summary.to).before(summary.to.since(summary.from));
                     self.buffer_summary(
-                        &sums.target,
-                        sums.results().starting_at(from),
+                        &summary.target,
+                        summary.results().starting_at(from),
                         emit_by_name,
                     );
                 }
@@ -152,7 +152,9 @@ impl RecordRouter {
 
     /// Buffers a result if the probe got no response and the agent did not report whether its own
     /// network was working. Later results will show whether the target or the network was at fault.
-    /// Returns whether the result was buffered.
+    /// Returns whether the result was buffered. `host` is the target's host ID, or 0 if its results
+    /// say nothing about the agent's network. Earlier results that can now be classified are passed
+    /// to `emit`.
     fn hold_back(
         &mut self,
         sample: &Sample,
@@ -161,10 +163,12 @@ impl RecordRouter {
         emit: &mut EmitByName<'_>,
     ) -> bool {
         let target = &sample.target;
-        let distance = AddressScope::Private;
+        // All targets are treated as being in the same address scope.
+        let scope = AddressScope::Private;
+        // The classifier takes monotonic microseconds, so convert from wall-clock milliseconds.
         let began = Mono(at.0.saturating_mul(1000));
         if sample.has_response() && host != 0 {
-            self.unanswered.answered(distance, began, began);
+            self.unanswered.answered(scope, began, began);
             self.unanswered.answers(target);
             self.release_unanswered(|_| true, began, emit);
         }
@@ -172,14 +176,14 @@ impl RecordRouter {
         let is_undiagnosed = sample.is_unresponsive() && sample.network.is_none() && host != 0;
         // Also buffer the result if earlier results for the same target are buffered, to preserve
         // their order.
-        let waits =
+        let must_buffer =
             (is_undiagnosed && !self.anchored.contains(at)) || self.unanswered.has_waiting(target);
-        if waits {
-            let silence = Silence { target: target.clone(), host, distance, began };
+        if must_buffer {
+            let silence = Silence { target: target.clone(), host, distance: scope, began };
             self.unanswered.silent(silence, (sample.clone(), at, row_record));
             self.release_unanswered(|_| true, began, emit);
         }
-        waits
+        must_buffer
     }
 
     /// Emits the buffered results of unanswered probes whose cause is now known. If the agent's own

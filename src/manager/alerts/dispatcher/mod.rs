@@ -41,28 +41,29 @@ struct Running {
 
 impl Receivers {
     /// Starts, updates and stops receivers to match `fleet`, and returns the messages to log.
-    /// Receivers that remain in the fleet keep their state.
+    /// Receivers that remain in the fleet keep their state. The state files of removed receivers
+    /// are deleted.
     pub fn set_rules(&self, manager: &Arc<Shared>, fleet: &Fleet) -> Result<Vec<String>> {
-        let known = self.running();
+        let previous = self.running();
         let is_configured = |name: &str| fleet.alerts.iter().any(|rule| rule.name.as_str() == name);
-        for (name, gone) in known.iter().filter(|(name, _)| !is_configured(name.as_str())) {
+        for (name, removed) in previous.iter().filter(|(name, _)| !is_configured(name.as_str())) {
             lock(&self.0).remove(name);
-            *lock(&gone.stopped) = true;
-            gone.notifier.notify();
+            *lock(&removed.stopped) = true;
+            removed.notifier.notify();
         }
         let mut notices = manager.forget_removed("alert", is_configured)?;
         for rule in &fleet.alerts {
-            let part = fleet.select(&rule.targets);
+            let selection = fleet.select(&rule.targets);
             let problem = rule.check_environment(&environment::variable).err();
-            if let Some(running) = known.get(&rule.name) {
+            if let Some(running) = previous.get(&rule.name) {
                 let mut receiver = lock(&running.receiver);
-                receiver.set_rule(rule, part);
+                receiver.set_rule(rule, selection);
                 notices.extend(receiver.set_problem(problem, manager.now()));
                 drop(receiver);
                 running.notifier.notify();
                 continue;
             }
-            let running = Running::load(manager, rule.clone(), part)?;
+            let running = Running::load(manager, rule.clone(), selection)?;
             notices.extend(lock(&running.receiver).set_problem(problem, manager.now()));
             running.start(manager, &rule.name)?;
             lock(&self.0).insert(rule.name.clone(), running);
@@ -111,12 +112,12 @@ impl Receivers {
 
     /// Lets each receiver check whether it has anything new to send. Returns the time at which this
     /// method must be called again, even if nothing changes.
-    pub fn observe(&self, manager: &Name, look: &BoardView<'_>) -> Option<Wall> {
-        let all = self.running();
-        let next_at = all.values().filter_map(|running| {
+    pub fn observe(&self, manager: &Name, view: &BoardView<'_>) -> Option<Wall> {
+        let receivers = self.running();
+        let next_at = receivers.values().filter_map(|running| {
             let mut receiver = lock(&running.receiver);
-            receiver.observe(look, manager, look.now, || format!("{:016x}", clock::random()));
-            if receiver.next_at(look.now).is_some_and(|at| at <= look.now) {
+            receiver.observe(view, manager, view.now, || format!("{:016x}", clock::random()));
+            if receiver.next_at(view.now).is_some_and(|at| at <= view.now) {
                 running.notifier.notify();
             }
             receiver.waits_until()
@@ -126,11 +127,11 @@ impl Receivers {
 }
 
 impl Running {
-    fn load(manager: &Shared, rule: AlertRule, part: Selection) -> Result<Arc<Running>> {
+    fn load(manager: &Shared, rule: AlertRule, selection: Selection) -> Result<Arc<Running>> {
         let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
-        let kept = files::load_with_spare(&path, "a receiver's state")?.unwrap_or_default();
-        let receiver = Mutex::new(Receiver::new(rule, part, kept));
+        let state = files::load_with_spare(&path, "a receiver's state")?.unwrap_or_default();
+        let receiver = Mutex::new(Receiver::new(rule, selection, state));
         Ok(Arc::new(Running { path, receiver, ..Running::default() }))
     }
 
@@ -164,13 +165,13 @@ impl Running {
     ) -> Option<Mono> {
         let now = manager.now();
         let mut receiver = lock(&self.receiver);
-        if let Some(kept) = receiver.take_unsaved_state(now) {
+        if let Some(state) = receiver.take_unsaved_state(now) {
             drop(receiver);
             // Save the list of finished outages before the receiver's state, which refers to them
             // by sequence number. Otherwise, a restart could reuse a number and report an outage
             // twice.
             manager.save_announced();
-            self.save(manager, &kept);
+            self.save(manager, &state);
             return None;
         }
         let rule = receiver.rule.clone();
@@ -199,17 +200,20 @@ impl Running {
         None
     }
 
-    fn save(&self, manager: &Shared, kept: &ReceiverState) {
+    /// Writes the receiver's state file, unless the receiver has been removed. If the write fails,
+    /// or only the spare file could be written, records a storage error and schedules a retry.
+    fn save(&self, manager: &Shared, state: &ReceiverState) {
         let stopped = lock(&self.stopped);
         if *stopped {
             return;
         }
-        let saved = files::save_with_spare(&self.path, kept);
-        if saved != Ok(true) {
+        let result = files::save_with_spare(&self.path, state);
+        // `Ok(false)` means that the disk is full and the state went to the spare file.
+        if result != Ok(true) {
             lock(&self.receiver).handle_save_failure(manager.now());
             manager.record_storage_error();
         }
-        if let Err(error) = saved {
+        if let Err(error) = result {
             manager.report_failure(error.to_string());
         }
     }

@@ -152,11 +152,11 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    pub fn new(rule: AlertRule, part: Selection, kept: ReceiverState) -> Receiver {
-        let try_at = kept.not_before.unwrap_or_default();
-        let is_failure_past = kept.failing.is_some() && kept.in_flight.is_none();
+    pub fn new(rule: AlertRule, selection: Selection, state: ReceiverState) -> Receiver {
+        let try_at = state.not_before.unwrap_or_default();
+        let is_failure_past = state.failing.is_some() && state.in_flight.is_none();
         let mut receiver =
-            Receiver { rule, part, state: kept, try_at, is_failure_past, ..Receiver::default() };
+            Receiver { rule, part: selection, state, try_at, is_failure_past, ..Receiver::default() };
         receiver.forget_former_recipients();
         receiver
     }
@@ -166,19 +166,20 @@ impl Receiver {
     /// If the destination may have changed, this clears any backoff or permanent rejection. A
     /// webhook whose URL is read from a file is always treated as changed, because the file can be
     /// edited at any time.
-    pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
-        let may_be_other = self.rule.way != rule.way
+    pub fn set_rule(&mut self, rule: &AlertRule, selection: Selection) {
+        let may_have_new_destination = self.rule.way != rule.way
             || self.rule.headers != rule.headers
             || self.rule.proxy != rule.proxy
             || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
-        let has_waited = self.state.not_before.is_some() || self.is_rejecting;
-        if may_be_other && has_waited {
+        let is_backing_off = self.state.not_before.is_some() || self.is_rejecting;
+        if may_have_new_destination && is_backing_off {
             self.state.not_before = None;
             self.is_rejecting = false;
+            // Retry immediately.
             self.try_at = Wall(0);
         }
         self.rule = rule.clone();
-        self.part = part;
+        self.part = selection;
         self.forget_former_recipients();
     }
 
@@ -191,13 +192,15 @@ impl Receiver {
 
     /// Compares the current state with the state that was last reported to the receiver. Once
     /// `group_wait` has passed, creates a message that reports the differences, along with any
-    /// outages that ended before they could be reported.
+    /// outages that ended before they could be reported. Does nothing while the receiver is
+    /// disabled or a message is in flight, except that a message that is too old to be retried is
+    /// abandoned and replaced.
     pub fn observe(
         &mut self,
-        facts: &impl AlertSource,
+        source: &impl AlertSource,
         manager: &Name,
         now: Wall,
-        fresh_id: impl FnOnce() -> String,
+        new_id: impl FnOnce() -> String,
     ) {
         if self.disabled.is_some() {
             return;
@@ -208,34 +211,34 @@ impl Receiver {
         if self.state.in_flight.is_some() {
             return;
         }
-        self.rename(facts.catalogue());
-        self.forget(manager, now);
-        let ended = self.ended(facts);
-        let mut differences = self.differences(facts, &ended, now);
+        self.apply_renames(source.catalogue());
+        self.drop_obsolete_entries(manager, now);
+        let finished_outages = self.unreported_outages(source);
+        let mut differences = self.differences(source, &finished_outages, now);
         let other_agents = coverage::other_agents();
-        let spots = self.blind_spots(facts, &other_agents);
+        let spots = self.blind_spots(source, &other_agents);
         let mut incidents = self.state.incidents.take().unwrap_or_default();
-        let sight = |target: &Name| self.sight(facts, target);
+        let visibility = |target: &Name| self.visibility(source, target);
         let group_wait = self.rule.group_wait;
-        let observer = Observer { spots: &spots, sight: &sight, group_wait, now };
+        let observer = Observer { spots: &spots, sight: &visibility, group_wait, now };
         let review = coverage::review(&mut incidents, &observer);
         let mut texts = HashMap::new();
         for (change, text) in self.coverage_changes(&review, &observer) {
             texts.insert(change.subject.clone(), text);
             differences.push(change);
         }
-        self.keep_review(incidents, &review, now);
-        if self.continue_grouping(&differences, &ended, now) {
+        self.apply_review(incidents, &review, now);
+        if self.continue_grouping(&differences, &finished_outages, now) {
             return;
         }
         self.waiting_since = None;
-        let events = self.pick_events(facts, differences, &texts, ended, now);
-        let last_ended = Some(facts.last_outage_no());
+        let events = self.pick_events(source, differences, &texts, finished_outages, now);
+        let last_outage_no = Some(source.last_outage_no());
         if !events.is_empty() {
-            self.state.ended_in_flight = last_ended;
+            self.state.ended_in_flight = last_outage_no;
             self.state.incidents_in_flight = self.incidents_after(&events, &review);
-            self.begin(Notification {
-                id: fresh_id(),
+            self.begin_delivery(Notification {
+                id: new_id(),
                 at: now,
                 alert: self.rule.name.clone(),
                 manager: manager.clone(),
@@ -243,43 +246,45 @@ impl Receiver {
                 events,
                 listed_max: None,
             });
-        } else if self.state.ended_notified != last_ended {
+        } else if self.state.ended_notified != last_outage_no {
             // None of the finished outages needs a notification, so mark them all as handled.
-            self.state.ended_notified = last_ended;
+            self.state.ended_notified = last_outage_no;
             self.save_at = Some(now);
         }
     }
 
     /// Returns the targets that an agent can't check, limited to those that the receiver is
-    /// subscribed to. A target is omitted if another alert already explains the problem.
+    /// subscribed to. A target is omitted if another alert already explains the problem. The name
+    /// of an agent that the receiver may not see is replaced by `other_agents`.
     fn blind_spots<'f>(
         &self,
-        facts: &'f impl AlertSource,
+        source: &'f impl AlertSource,
         other_agents: &'f Name,
     ) -> Vec<BlindSpot<'f>> {
         if !self.wants(EventKind::Agent) {
             return Vec::new();
         }
-        let mut spots = facts.blind_spots();
+        let mut spots = source.blind_spots();
         spots.retain_mut(|spot| {
-            let knows_agent = self.part.has_agent(spot.agent);
-            if !knows_agent {
+            let may_see_agent = self.part.has_agent(spot.agent);
+            if !may_see_agent {
                 spot.agent = other_agents;
             }
             let is_explained = match spot.cause {
+                // Failures without a quorum are no news if the target was reported as down.
                 Blindness::NoQuorum => {
-                    self.known(&Subject::Target(spot.target.clone())) == Condition::Down
+                    self.reported_condition(&Subject::Target(spot.target.clone())) == Condition::Down
                 }
-                _ => knows_agent && spot.is_explained,
+                _ => may_see_agent && spot.is_explained,
             };
             self.part.has_target(spot.target) && !is_explained
         });
         spots
     }
 
-    fn sight(&self, facts: &impl AlertSource, target: &Name) -> Visibility {
+    fn visibility(&self, source: &impl AlertSource, target: &Name) -> Visibility {
         let is_wanted = self.wants(EventKind::Agent) && self.part.has_target(target);
-        if is_wanted { facts.visibility(target) } else { Visibility::Removed }
+        if is_wanted { source.visibility(target) } else { Visibility::Removed }
     }
 
     /// Returns the alerts and reminders that are due because an agent can't check some of its
@@ -295,12 +300,12 @@ impl Receiver {
         let mut changes = Vec::new();
         for agent in agents {
             let review = review.agents.get(agent).unwrap_or(&nothing_open);
-            let Some(is) = review.fact(observer) else { continue };
+            let Some(current) = review.fact(observer) else { continue };
             let subject = Subject::Coverage(agent.clone());
-            let known = self.surely_known(&subject, is, observer.now);
-            if review.has_news() || self.is_news(known, is, observer.now) {
+            let notified = self.last_certain_notification(&subject, current, observer.now);
+            if review.has_news() || self.is_news(notified, current, observer.now) {
                 changes
-                    .push((Change::new(subject, known.fact(), is), review.text(agent, observer)));
+                    .push((Change::new(subject, notified.fact(), current), review.text(agent, observer)));
             }
         }
         changes
@@ -312,7 +317,7 @@ impl Receiver {
     /// Stores `incidents` without waiting for a message to be delivered, and records when the next
     /// incident alert is due. If `review` opened a new incident, also skips the rest of the
     /// `group_wait` delay.
-    fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
+    fn apply_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
         if review.has_edited {
@@ -342,7 +347,7 @@ impl Receiver {
     }
 
     /// Starts the delivery of `message`, which is first saved to disk and then sent.
-    fn begin(&mut self, message: Notification) {
+    fn begin_delivery(&mut self, message: Notification) {
         let now = message.at;
         if message.events.len() >= BURST_MIN {
             self.burst_at = now;
@@ -359,7 +364,7 @@ impl Receiver {
     /// A resolved problem is removed once its recovery no longer has to be resent. (Recoveries are
     /// only resent to Alertmanager.) If the manager was renamed, the entry under its old name is
     /// removed too.
-    fn forget(&mut self, manager: &Name, now: Wall) {
+    fn drop_obsolete_entries(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
             let is_expired = known.is_over() && now.since(known.since) >= repeated_for;
@@ -373,12 +378,12 @@ impl Receiver {
     fn continue_grouping(
         &mut self,
         differences: &[Change],
-        ended: &[AlertEvent],
+        finished_outages: &[AlertEvent],
         now: Wall,
     ) -> bool {
-        let has_others =
-            !ended.is_empty() || differences.iter().any(|change| change.on != EventKind::Alive);
-        if self.rule.on == [EventKind::Alive] || !has_others {
+        let has_non_watchdog_events =
+            !finished_outages.is_empty() || differences.iter().any(|change| change.on != EventKind::Alive);
+        if self.rule.on == [EventKind::Alive] || !has_non_watchdog_events {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
@@ -394,12 +399,13 @@ impl Receiver {
     ///
     /// If the receiver is an incident service such as PagerDuty, open problems keep their old
     /// target name, because an incident must be resolved under the name that it was opened with.
-    fn rename(&mut self, catalogue: &Catalogue) {
+    fn apply_renames(&mut self, catalogue: &Catalogue) {
         let named_at = self.state.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() {
             return;
         }
         let current_name = |name: &Name| catalogue.current_name(name, named_at);
+        // Setting `save_at` to `Wall(0)` makes a save due immediately.
         for (target, _) in self.state.latest.iter_mut().flatten() {
             *target = current_name(target);
             self.save_at = Some(Wall(0));
@@ -411,7 +417,7 @@ impl Receiver {
         if !self.rule.has_incidents() {
             let all = std::mem::take(&mut self.state.notified).into_iter();
             self.state.notified =
-                all.map(|(subject, known)| (subject.renamed(current_name), known)).collect();
+                all.map(|(subject, notified)| (subject.renamed(current_name), notified)).collect();
         }
     }
 
@@ -419,64 +425,65 @@ impl Receiver {
     ///
     /// An outage shorter than `group_wait` is included only if its start was reported. A new
     /// receiver skips all outages that ended before it was added.
-    fn ended(&self, facts: &impl AlertSource) -> Vec<AlertEvent> {
-        let mut ended = facts
-            .finished_outages_after(self.state.ended_notified.unwrap_or(facts.last_outage_no()));
-        ended.retain(|outage| {
+    fn unreported_outages(&self, source: &impl AlertSource) -> Vec<AlertEvent> {
+        let mut outages = source
+            .finished_outages_after(self.state.ended_notified.unwrap_or(source.last_outage_no()));
+        outages.retain(|outage| {
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
             let span = outage.was.since..outage.is.since;
-            let known = self.state.notified.get(&outage.subject);
-            let is_known = known.is_some_and(|known| {
-                known.condition == Condition::Down && span.contains(&known.since)
+            let notified = self.state.notified.get(&outage.subject);
+            let was_start_reported = notified.is_some_and(|notified| {
+                notified.condition == Condition::Down && span.contains(&notified.since)
             });
-            (is_long || is_known) && self.wants(EventKind::Down) && self.concerns(&outage.subject)
+            (is_long || was_start_reported) && self.wants(EventKind::Down) && self.concerns(&outage.subject)
         });
-        ended
+        outages
     }
 
     /// Selects the events for the next alert message: first the state changes, in order of
     /// severity, then any reminders, and finally the outages that have ended.
     ///
     /// Changes that the receiver is not subscribed to are omitted, but are still marked as sent. An
-    /// entry in `texts` replaces the default description of the events about that subject.
+    /// entry in `texts` replaces the default description of the events about that subject. Agents
+    /// and targets that the receiver may not see are removed from the events.
     fn pick_events(
         &mut self,
-        facts: &impl AlertSource,
+        source: &impl AlertSource,
         mut differences: Vec<Change>,
         texts: &HashMap<Subject, String>,
-        mut ended: Vec<AlertEvent>,
+        mut finished_outages: Vec<AlertEvent>,
         now: Wall,
     ) -> Vec<AlertEvent> {
         // Sort new events before reminders.
         differences.sort_by_key(|change| {
             (change.was.condition == change.is.condition, change.is.condition)
         });
-        let closes = |change: &Change| self.rule.has_incidents() && change.is_recovery();
-        let (mut wanted, others): (Vec<Change>, Vec<Change>) =
-            differences.into_iter().partition(|change| self.wants(change.on) || closes(change));
+        let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
+        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) =
+            differences.into_iter().partition(|change| self.wants(change.on) || closes_incident(change));
         // Leave any changes beyond the limit for the next message.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
-            wanted.into_iter().map(|change| facts.event(change)).collect();
-        let all = ended.clone();
-        ended.retain(|outage| self.needs_own_entry(outage, &all, &events));
-        events.extend(ended);
+            wanted.into_iter().map(|change| source.event(change)).collect();
+        let all_outages = finished_outages.clone();
+        finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
+        events.extend(finished_outages);
         for event in &mut events {
             if let Some(text) = texts.get(&event.subject) {
                 event.text.clone_from(text);
             }
             if let VisibleTrouble::Restricted(text) =
-                self.visible_trouble(facts, &event.subject, event.is)
+                self.visible_trouble(source, &event.subject, event.is)
             {
                 event.text = text;
             }
             event.agents.retain(|view| self.part.has_agent(&view.name));
             event.text = self
                 .part
-                .redact(&event.text, |name| name != event.subject.name() && facts.has_target(name));
+                .redact(&event.text, |name| name != event.subject.name() && source.has_target(name));
         }
-        for change in others {
-            let thread = self.state.notified.get(&change.subject).and_then(|known| known.thread);
+        for change in unwanted {
+            let thread = self.state.notified.get(&change.subject).and_then(|notified| notified.thread);
             self.set_notified(
                 &change.subject,
                 Notified { thread, ..Notified::new(change.is, now) },
@@ -487,11 +494,11 @@ impl Receiver {
 
     /// Returns whether the finished `outage` needs its own entry in the message, because the
     /// receiver would otherwise not learn of it. `events` holds the message's other events, and
-    /// `ended` holds all finished outages that are still unreported.
+    /// `finished_outages` holds all finished outages that are still unreported.
     fn needs_own_entry(
         &self,
         outage: &AlertEvent,
-        ended: &[AlertEvent],
+        finished_outages: &[AlertEvent],
         events: &[AlertEvent],
     ) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
@@ -499,13 +506,13 @@ impl Receiver {
             // own entry only if that event is about a different condition or a later outage.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
-        let Some(known) = self.state.notified.get(&outage.subject) else { return true };
+        let Some(notified) = self.state.notified.get(&outage.subject) else { return true };
         // If the receiver already knows of this target's or agent's latest outage, it will get a
         // normal recovery event. In that case, don't list that outage or any earlier ones
         // separately.
-        let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
-        let is_known = known.condition == Condition::Down && !known.unsure;
-        !is_known || known.at < last.began()
+        let last = finished_outages.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
+        let knows_outage = notified.condition == Condition::Down && !notified.unsure;
+        !knows_outage || notified.at < last.began()
     }
 
     /// Returns when the receiver will stop collecting changes into one message (the `group_wait`
@@ -533,8 +540,8 @@ impl Receiver {
         times.extend(&mut self.save_at);
         times.extend(&mut self.state.not_before);
         times.extend(self.state.recipients.iter_mut().flat_map(Recipients::times_mut));
-        for known in self.state.notified.values_mut() {
-            times.extend([&mut known.since, &mut known.at]);
+        for notified in self.state.notified.values_mut() {
+            times.extend([&mut notified.since, &mut notified.at]);
         }
         for incidents in [&mut self.state.incidents, &mut self.state.incidents_in_flight] {
             for incident in incidents.iter_mut().flatten() {
@@ -544,6 +551,7 @@ impl Receiver {
         for time in times {
             *time = time.offset_by(by_ms);
         }
+        // Save immediately, unless a save is already scheduled.
         self.save_at.get_or_insert(Wall(0));
     }
 
@@ -646,10 +654,11 @@ impl Receiver {
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
-            if reported.condition != self.known(&subject) {
-                let known = self.state.notified.get(&subject).copied();
+            if reported.condition != self.reported_condition(&subject) {
+                let previous = self.state.notified.get(&subject).copied();
+                // Conditions are ordered from most to least severe.
                 let worse =
-                    known.filter(|known| known.condition < reported.condition).unwrap_or(reported);
+                    previous.filter(|previous| previous.condition < reported.condition).unwrap_or(reported);
                 self.state.notified.insert(subject, Notified { unsure: true, ..worse });
             }
         }
@@ -666,13 +675,13 @@ impl Receiver {
         // An event about a past outage counts as a recovery, except for incident services such as
         // PagerDuty. Those services are never sent such events, so their incident stays open until
         // an explicit recovery event closes it.
-        let past = message.events.iter().filter(|event| {
+        let past_outages = message.events.iter().filter(|event| {
             event.is_past()
                 && !self.rule.has_incidents()
-                && self.known(&event.subject) == Condition::Down
+                && self.reported_condition(&event.subject) == Condition::Down
         });
-        let present = message.events.iter().filter(|event| !event.is_past());
-        for event in past.chain(present) {
+        let current_events = message.events.iter().filter(|event| !event.is_past());
+        for event in past_outages.chain(current_events) {
             let thread = self.thread_after(message, &event.subject);
             reported.insert(
                 event.subject.clone(),
@@ -700,7 +709,7 @@ impl Receiver {
 
     /// Returns the condition that was last reported to the receiver for `subject` (such as a target
     /// or an agent), or `Fine` if none was.
-    fn known(&self, subject: &Subject) -> Condition {
+    fn reported_condition(&self, subject: &Subject) -> Condition {
         self.state.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
 
@@ -739,19 +748,19 @@ impl Receiver {
 
     /// Returns the changes to report to the receiver. Considers every target, agent or other
     /// subject that has a problem now, or had one when it was last reported to this receiver.
-    /// `ended` holds the outages that have ended but have not been reported yet.
+    /// `finished_outages` holds the outages that have ended but have not been reported yet.
     fn differences(
         &self,
-        facts: &impl AlertSource,
-        ended: &[AlertEvent],
+        source: &impl AlertSource,
+        finished_outages: &[AlertEvent],
         now: Wall,
     ) -> Vec<Change> {
-        let mut subjects: BTreeSet<Subject> = facts.failing().into_iter().collect();
+        let mut subjects: BTreeSet<Subject> = source.failing().into_iter().collect();
         // If this receiver is itself failing, don't notify it about the failures of other
         // receivers.
-        let fails = self.state.failing.is_some();
+        let is_failing = self.state.failing.is_some();
         subjects.retain(|subject| {
-            self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
+            self.concerns(subject) && !(is_failing && matches!(subject, Subject::Receiver(_)))
         });
         subjects.extend(self.state.notified.keys().cloned());
         // Skip the `Coverage` subjects, which report that an agent can't check some targets. Their
@@ -759,30 +768,30 @@ impl Receiver {
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
         for subject in subjects {
-            let last = ended.iter().rfind(|outage| outage.subject == subject);
-            changes.extend(self.difference(facts, last, subject, now));
+            let last_outage = finished_outages.iter().rfind(|outage| outage.subject == subject);
+            changes.extend(self.difference(source, last_outage, subject, now));
         }
         changes
     }
 
     /// Returns the change to report for `subject`, if any.
     ///
-    /// `ended` is the recovery event of the subject's most recent finished outage. Its `was.since`
-    /// and `is.since` fields give the start and the end of that outage.
+    /// `last_outage` is the recovery event of the subject's most recent finished outage. Its
+    /// `was.since` and `is.since` fields give the start and the end of that outage.
     fn difference(
         &self,
-        facts: &impl AlertSource,
-        ended: Option<&AlertEvent>,
+        source: &impl AlertSource,
+        last_outage: Option<&AlertEvent>,
         subject: Subject,
         now: Wall,
     ) -> Option<Change> {
-        let is = self.wanted_fact(facts, &subject)?;
-        let known = self.surely_known(&subject, is, now);
-        // Use the finished outage in `ended` only if the receiver was last told that the target is
+        let is = self.wanted_fact(source, &subject)?;
+        let notified = self.last_certain_notification(&subject, is, now);
+        // Use `last_outage` only if the receiver was last told that the target is
         // down, and the outage ended after the start of that reported downtime.
-        let knows_outage = known.condition == Condition::Down;
-        let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
-        let (was, is) = match over {
+        let knows_outage = notified.condition == Condition::Down;
+        let reported_outage = last_outage.filter(|outage| knows_outage && outage.is.since > notified.since);
+        let (was, is) = match reported_outage {
             // The target or agent is healthy now, so report the end of `outage`. This is its most
             // recent outage, so any later failure must have been too short to count as one.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
@@ -790,7 +799,7 @@ impl Receiver {
             // last reported as down.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
             Some(outage) => (outage.was, is),
-            None if self.is_news(known, is, now) => (known.fact(), is),
+            None if self.is_news(notified, is, now) => (notified.fact(), is),
             None => return None,
         };
         Some(Change::new(subject, was, is))
@@ -801,7 +810,7 @@ impl Receiver {
     ///
     /// If that notification reported the current condition, `is`, but may have been lost, returns a
     /// `Fine` notification instead. This causes an ongoing problem to be reported again.
-    fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
+    fn last_certain_notification(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
         known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
@@ -827,33 +836,33 @@ impl Receiver {
     /// A flapping target can have the condition `Down` even while it is responding, because its
     /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
     /// receiver was already told that it is down. In that case, the result is `None`.
-    fn wanted_fact(&self, facts: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
-        let is = facts.fact(subject)?;
-        let condition = match is.condition {
+    fn wanted_fact(&self, source: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
+        let current = source.fact(subject)?;
+        let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,
-            _ if self.visible_trouble(facts, subject, is) == VisibleTrouble::Unaffected => {
+            _ if self.visible_trouble(source, subject, current) == VisibleTrouble::Unaffected => {
                 Condition::Fine
             }
             Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
-            Condition::Down if !facts.is_responding(subject) => Condition::Down,
-            Condition::Down if self.known(subject) == Condition::Down => return None,
+            Condition::Down if !source.is_responding(subject) => Condition::Down,
+            Condition::Down if self.reported_condition(subject) == Condition::Down => return None,
             Condition::Down => Condition::Flapping,
             other => other,
         };
-        Some(condition.since(is.since))
+        Some(condition.since(current.since))
     }
 
     /// If `subject` is an agent with a problem, returns the details of that problem that this
     /// receiver is allowed to see.
     fn visible_trouble(
         &self,
-        facts: &impl AlertSource,
+        source: &impl AlertSource,
         subject: &Subject,
         is: TimedCondition,
     ) -> VisibleTrouble {
         match subject {
             Subject::Agent(agent) if is.condition == Condition::Trouble => {
-                facts.visible_trouble(agent, &self.part)
+                source.visible_trouble(agent, &self.part)
             }
             _ => VisibleTrouble::All,
         }

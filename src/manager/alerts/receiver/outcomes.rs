@@ -41,6 +41,7 @@ impl Receiver {
     /// enables it otherwise. Returns a line to log if the problem is new.
     pub(crate) fn set_problem(&mut self, problem: Option<String>, now: Wall) -> Option<String> {
         let Some(problem) = problem else {
+            // `Wall(0)` means that the receiver is being enabled for the first time.
             if self.disabled.take().is_some() || self.repaired_at == Wall(0) {
                 self.repaired_at = now;
             }
@@ -73,8 +74,8 @@ impl Receiver {
 
         // Restart the backoff if the last failure was for an earlier message.
         let is_new_message = std::mem::take(&mut self.is_failure_past);
-        let earlier = self.state.failing.take().filter(|_| !is_new_message);
-        let since = earlier.as_ref().map_or(now, |(since, _)| *since);
+        let previous_failure = self.state.failing.take().filter(|_| !is_new_message);
+        let since = previous_failure.as_ref().map_or(now, |(since, _)| *since);
         let text = match retry {
             Retry::After(pause) => {
                 self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
@@ -99,8 +100,8 @@ impl Receiver {
                 describe_rejection(&error.to_string())
             }
         };
-        let is_news = earlier.is_none() || !matches!(retry, Retry::After(_));
-        let log_line = is_news.then(|| format!("alert {}: {text}", self.rule.name));
+        let should_log = previous_failure.is_none() || !matches!(retry, Retry::After(_));
+        let log_line = should_log.then(|| format!("alert {}: {text}", self.rule.name));
         self.state.failing = Some((since, text));
         log_line
     }
@@ -118,7 +119,7 @@ impl Receiver {
         }
         let mut log_lines = Vec::new();
         for refused in &receipt.refused {
-            if !self.refused_recipients().iter().any(|known| known.address == refused.address) {
+            if !self.refused_recipients().iter().any(|previous| previous.address == refused.address) {
                 log_lines.push(format!("alert {}: {refused}", self.rule.name));
             }
         }
@@ -136,24 +137,24 @@ impl Receiver {
         now: Wall,
     ) -> Vec<String> {
         self.save_at = Some(now);
-        let failed = match result {
+        let failure = match result {
             Ok(receipt) => {
                 let mut log_lines = self.record_receipt(attempt, receipt, now);
                 log_lines.extend(self.resume(now));
                 return log_lines;
             }
-            Err(failed) => failed,
+            Err(failure) => failure,
         };
         if let (Some(recipients), false) = (&mut self.state.recipients, attempt.message.test) {
-            recipients.record_failure(attempt, failed, now);
+            recipients.record_failure(attempt, failure, now);
         }
 
-        let text = match failed.retry {
-            Retry::Hourly => describe_rejection(&failed.error.to_string()),
-            Retry::SkipMessage if attempt.message.test => failed.error.to_string(),
+        let text = match failure.retry {
+            Retry::Hourly => describe_rejection(&failure.error.to_string()),
+            Retry::SkipMessage if attempt.message.test => failure.error.to_string(),
             _ => return Vec::new(),
         };
-        self.is_rejecting |= failed.retry == Retry::Hourly;
+        self.is_rejecting |= failure.retry == Retry::Hourly;
         self.is_failure_past |= self.state.in_flight.is_none();
         let since = self.state.failing.as_ref().map_or(now, |(since, _)| *since);
         let log_line = format!("alert {}: {text}", self.rule.name);

@@ -53,10 +53,11 @@ impl Recipients {
         }
     }
 
-    /// Records that a retry from [`Recipients::due`] failed for all of its recipients.
-    pub(super) fn record_failure(&mut self, attempt: &Attempt, failed: &DeliveryError, now: Wall) {
+    /// Records that a retry from [`Recipients::due`] failed for all of its recipients. The message
+    /// is queued again, unless the rejection is permanent.
+    pub(super) fn record_failure(&mut self, attempt: &Attempt, failure: &DeliveryError, now: Wall) {
         self.deferred.retain(|deferred| deferred.attempt.message.id != attempt.message.id);
-        match failed.retry {
+        match failure.retry {
             Retry::After(_) => self.defer(attempt.clone(), now),
             Retry::Hourly => {
                 self.defer(attempt.clone(), now);
@@ -67,10 +68,10 @@ impl Recipients {
                 }
             }
             Retry::Shorter | Retry::SkipMessage => {
-                for known in &mut self.refused {
-                    if attempt.is_addressed_to(&known.address) {
-                        known.reason = failed.error.to_string();
-                        known.is_temporary = false;
+                for recipient in &mut self.refused {
+                    if attempt.is_addressed_to(&recipient.address) {
+                        recipient.reason = failure.error.to_string();
+                        recipient.is_temporary = false;
                     }
                 }
             }

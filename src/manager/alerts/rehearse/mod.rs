@@ -91,9 +91,9 @@ pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Res
             baseline.sent.keys().chain(trial.sent.keys()).cloned().collect();
         let mut receivers = Vec::new();
         for receiver in names {
-            let now = baseline.sent.remove(&receiver);
-            let with_file = trial.sent.remove(&receiver);
-            receivers.push(ReceiverComparison { receiver, current: now, candidate: with_file });
+            let current_messages = baseline.sent.remove(&receiver);
+            let candidate_messages = trial.sent.remove(&receiver);
+            receivers.push(ReceiverComparison { receiver, current: current_messages, candidate: candidate_messages });
         }
         Ok(Rehearsal { window, first_arrival: baseline.first_arrival, receivers })
     })
@@ -201,8 +201,8 @@ impl<'f> ReplayManager<'f> {
 
         let mut receivers = Vec::new();
         for rule in &fleet.alerts {
-            let part = fleet.select(&rule.targets);
-            let receiver = Receiver::new(rule.clone(), part, ReceiverState::default());
+            let selection = fleet.select(&rule.targets);
+            let receiver = Receiver::new(rule.clone(), selection, ReceiverState::default());
             receivers.push((receiver, Vec::new()));
         }
         ReplayManager {
@@ -264,10 +264,10 @@ impl<'f> ReplayManager<'f> {
     fn run_round(&mut self, now: Wall) {
         let muted = self.silences.muted(self.fleet, now);
         let receivers = &mut self.receivers;
-        self.rounds.run_round(&mut self.board, &muted, now, |look| {
+        self.rounds.run_round(&mut self.board, &muted, now, |view| {
             for (receiver, sent) in &mut *receivers {
                 let name = receiver.rule.name.clone();
-                receiver.observe(look, &name, now, String::new);
+                receiver.observe(view, &name, now, String::new);
                 if let Some(message) = receiver.begin_attempt(now) {
                     receiver.record_attempt(Ok(()), now);
                     sent.push(message);

@@ -26,10 +26,10 @@ impl Rehearsal {
                 "receivers",
                 &self.receivers,
                 |o, compared| {
-                    let [now, with_file] = compared.message_counts();
+                    let [current_count, candidate_count] = compared.message_counts();
                     o.field("name", &compared.receiver)
-                        .or_null("now", now)
-                        .or_null("with_file", with_file)
+                        .or_null("now", current_count)
+                        .or_null("with_file", candidate_count)
                         .objects("messages", compared.candidate.iter().flatten(), |o, message| {
                             o.field("at", &message.at)
                                 .field("subject", &message.subject())
@@ -57,10 +57,10 @@ impl Rehearsal {
 
         let mut rows = Vec::new();
         for compared in &self.receivers {
-            let [now, with_file] = compared.message_counts();
+            let [current_count, candidate_count] = compared.message_counts();
             let candidate =
-                if comparison.is_some() { count_text(with_file) } else { String::new() };
-            rows.push([compared.receiver.to_string(), count_text(now), candidate]);
+                if comparison.is_some() { count_text(candidate_count) } else { String::new() };
+            rows.push([compared.receiver.to_string(), count_text(current_count), candidate]);
         }
         let table = table(["RECEIVER", headings[0], headings[1]], &rows);
 
@@ -78,20 +78,20 @@ impl Rehearsal {
 
     /// Lists the latest messages that the candidate rules would have sent to any receiver.
     fn write_messages(&self, out: &mut String, zone: &Zone) {
-        let mut all = Vec::new();
-        for ReceiverComparison { receiver, candidate: with_file, .. } in &self.receivers {
-            all.extend(with_file.iter().flatten().map(|message| (receiver, message)));
+        let mut messages = Vec::new();
+        for ReceiverComparison { receiver, candidate, .. } in &self.receivers {
+            messages.extend(candidate.iter().flatten().map(|message| (receiver, message)));
         }
-        all.sort_by_key(|(_, message)| message.at);
+        messages.sort_by_key(|(_, message)| message.at);
 
-        let omitted = all.len().saturating_sub(LINES_MAX);
+        let omitted = messages.len().saturating_sub(LINES_MAX);
         if omitted > 0 {
             let _ =
                 writeln!(out, "\nThe latest {LINES_MAX} messages (use --json to see all of them):");
-        } else if !all.is_empty() {
+        } else if !messages.is_empty() {
             out.push('\n');
         }
-        for (receiver, message) in &all[omitted..] {
+        for (receiver, message) in &messages[omitted..] {
             let time = zone.local(message.at).date_and_minute();
             let indent = " ".repeat(time.len() + 2);
             let text = message.text().replace('\n', &format!("\n{indent}"));

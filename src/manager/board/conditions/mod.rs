@@ -67,7 +67,7 @@ impl BoardView<'_> {
 impl AlertSource for BoardView<'_> {
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
         match self.board.find_subject(subject) {
-            Some(what) => self.board.fact(what),
+            Some(index) => self.board.fact(index),
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
                 _ if self.board.receivers.contains_key(subject) => self.board.receivers[subject].0,
@@ -90,14 +90,14 @@ impl AlertSource for BoardView<'_> {
         let mut certificates = Vec::new();
         let mut partial_outages = Vec::new();
         for &target in &board.dirty.failing {
-            let known = &board.targets[target];
-            if is_failing(known.announced) {
+            let target_state = &board.targets[target];
+            if is_failing(target_state.announced) {
                 targets.push(board.subject(SubjectIndex::Target(target)));
             }
-            if is_failing(known.certificate) {
+            if is_failing(target_state.certificate) {
                 certificates.push(board.subject(SubjectIndex::Certificate(target)));
             }
-            if is_failing(known.partial_outage) {
+            if is_failing(target_state.partial_outage) {
                 partial_outages.push(board.subject(SubjectIndex::PartialOutage(target)));
             }
         }
@@ -127,10 +127,10 @@ impl AlertSource for BoardView<'_> {
         }
         let mut events = Vec::new();
         for target in TargetNo::all(&self.board.targets) {
-            for ended in
-                self.board.targets[target].finished_outages.iter().filter(|ended| ended.no > no)
+            for outage in
+                self.board.targets[target].finished_outages.iter().filter(|outage| outage.no > no)
             {
-                events.push(self.event(self.board.outage_change(target, ended)));
+                events.push(self.event(self.board.outage_change(target, outage)));
             }
         }
         events.sort_by_key(|event| event.began());
@@ -165,13 +165,13 @@ impl AlertSource for BoardView<'_> {
         if event.is.condition == Condition::Gone {
             return event;
         }
-        let Some(what) = board.find_subject(&event.subject) else { return event };
-        let Some(target) = what.target() else { return event };
+        let Some(subject) = board.find_subject(&event.subject) else { return event };
+        let Some(target) = subject.target() else { return event };
         event.address = Some(board.target_config(target).full_address());
 
         // Omit the agents' current results, which are irrelevant to an event about a certificate or
         // a past outage.
-        if matches!(what, SubjectIndex::Certificate(_)) || event.is_past() {
+        if matches!(subject, SubjectIndex::Certificate(_)) || event.is_past() {
             return event;
         }
         event.agents = board.agent_views(target);
@@ -234,14 +234,14 @@ impl Board {
         })
     }
 
-    /// Returns the last announced condition of the target, agent or other subject `what`. Returns
+    /// Returns the last announced condition of the target, agent or other `subject`. Returns
     /// `None` if the subject is muted, or if no current results confirm the condition, as is the
     /// case right after a restart.
-    fn fact(&self, what: SubjectIndex) -> Option<TimedCondition> {
-        if what.target().is_some_and(|target| self.targets[target].muted.is_some()) {
+    fn fact(&self, subject: SubjectIndex) -> Option<TimedCondition> {
+        if subject.target().is_some_and(|target| self.targets[target].muted.is_some()) {
             return None;
         }
-        match what {
+        match subject {
             SubjectIndex::Target(target) => {
                 self.answers(target).and(self.targets[target].announced)
             }

@@ -44,25 +44,25 @@ pub struct FleetTimelines {
 }
 
 impl FleetTimelines {
-    /// Creates empty per-agent and overall timelines for the targets of `plan`.
-    pub fn new(plan: &FleetLayout) -> FleetTimelines {
+    /// Creates empty per-agent and overall timelines for the targets of `layout`.
+    pub fn new(layout: &FleetLayout) -> FleetTimelines {
         FleetTimelines {
-            measured: vec![Timeline::default(); plan.agents.len()],
-            suppressed: vec![None; plan.agents.len()],
-            uplinks: vec![Vec::new(); plan.anchors.len()],
-            targets: vec![Timeline::default(); plan.targets.len()],
+            measured: vec![Timeline::default(); layout.agents.len()],
+            suppressed: vec![None; layout.agents.len()],
+            uplinks: vec![Vec::new(); layout.anchors.len()],
+            targets: vec![Timeline::default(); layout.targets.len()],
             ..FleetTimelines::default()
         }
     }
 
     /// Replaces the timeline of the agent-target pair `row`. The change takes effect at the next
     /// [`FleetTimelines::update`].
-    pub fn set_row(&mut self, plan: &FleetLayout, row: RowNo, timeline: Timeline) {
+    pub fn set_row(&mut self, layout: &FleetLayout, row: RowNo, timeline: Timeline) {
         self.measured[row] = timeline;
-        let target = plan.target_of(row);
-        self.dirty_ranks.insert(plan.targets[target].rank);
-        let agent = plan.agents[row];
-        if plan.anchors_over_time[agent].iter().any(|(_, anchors)| anchors.contains(&row)) {
+        let target = layout.target_of(row);
+        self.dirty_ranks.insert(layout.targets[target].rank);
+        let agent = layout.agents[row];
+        if layout.anchors_over_time[agent].iter().any(|(_, anchors)| anchors.contains(&row)) {
             self.dirty_uplinks.insert(agent);
         }
     }
@@ -87,27 +87,27 @@ impl FleetTimelines {
     /// of them were down. Anchors are the targets that test an agent's uplink.
     pub(crate) fn add_anchors(
         &self,
-        plan: &FleetLayout,
+        layout: &FleetLayout,
         agent: AgentNo,
         context: &mut SiteContext,
     ) {
-        context.anchored = plan.anchors_over_time[agent].iter().map(|(era, _)| *era).collect();
+        context.anchored = layout.anchors_over_time[agent].iter().map(|(era, _)| *era).collect();
         context.anchors_down = self.uplinks[agent].iter().map(|outage| outage.span).collect();
     }
 
     /// Re-evaluates the targets that may have changed since the last call, and returns them.
-    pub fn update(&mut self, plan: &FleetLayout, now: Wall) -> Vec<TargetNo> {
+    pub fn update(&mut self, layout: &FleetLayout, now: Wall) -> Vec<TargetNo> {
         for agent in std::mem::take(&mut self.dirty_uplinks) {
-            self.update_uplink(plan, agent);
+            self.update_uplink(layout, agent);
         }
         for target in take_due(&mut self.rechecks, now) {
-            self.dirty_ranks.insert(plan.targets[target].rank);
+            self.dirty_ranks.insert(layout.targets[target].rank);
         }
 
         let mut evaluated = Vec::new();
         while let Some(rank) = self.dirty_ranks.pop_first() {
-            let target = plan.order[rank];
-            self.update_target(plan, target, now);
+            let target = layout.order[rank];
+            self.update_target(layout, target, now);
             evaluated.push(target);
         }
         evaluated
@@ -115,37 +115,37 @@ impl FleetTimelines {
 
     /// Recomputes the outages of an agent's uplink. If they have changed, every target that this
     /// agent has seen down is queued for re-evaluation.
-    fn update_uplink(&mut self, plan: &FleetLayout, agent: AgentNo) {
-        let outages = self.uplink_outages(plan, agent);
+    fn update_uplink(&mut self, layout: &FleetLayout, agent: AgentNo) {
+        let outages = self.uplink_outages(layout, agent);
         if outages == self.uplinks[agent] {
             return;
         }
         self.uplinks[agent] = outages;
-        for row in RowNo::all(&plan.agents) {
-            if plan.agents[row] == agent && self.measured[row].has_failed() {
-                self.dirty_ranks.insert(plan.targets[plan.target_of(row)].rank);
+        for row in RowNo::all(&layout.agents) {
+            if layout.agents[row] == agent && self.measured[row].has_failed() {
+                self.dirty_ranks.insert(layout.targets[layout.target_of(row)].rank);
             }
         }
     }
 
     /// Re-evaluates a target. If its timeline has changed, marks its dependents as dirty.
-    fn update_target(&mut self, plan: &FleetLayout, target: TargetNo, now: Wall) {
-        let layout = &plan.targets[target];
-        let TargetLayout { rules, parents, children, .. } = layout;
+    fn update_target(&mut self, layout: &FleetLayout, target: TargetNo, now: Wall) {
+        let target_layout = &layout.targets[target];
+        let TargetLayout { rules, parents, children, .. } = target_layout;
         let parent_outages: Vec<Vec<Suppression>> =
-            parents.iter().map(|&(parent, era)| self.parent_outages(plan, parent, era)).collect();
-        for row in plan.rows_of(target) {
+            parents.iter().map(|&(parent, era)| self.parent_outages(layout, parent, era)).collect();
+        for row in layout.rows_of(target) {
             if let Some(recheck_at) =
-                self.suppress(row, layout, plan.agents[row], &parent_outages, now)
+                self.suppress(row, target_layout, layout.agents[row], &parent_outages, now)
             {
                 self.rechecks.insert((recheck_at, target));
             }
         }
 
-        let rows: Vec<&Timeline> = plan.rows_of(target).map(|row| self.row(row)).collect();
+        let rows: Vec<&Timeline> = layout.rows_of(target).map(|row| self.row(row)).collect();
         let timeline = combine_rows(rules, &rows);
         if timeline != self.targets[target] {
-            self.dirty_ranks.extend(children.iter().map(|child| plan.targets[*child].rank));
+            self.dirty_ranks.extend(children.iter().map(|child| layout.targets[*child].rank));
             self.targets[target] = timeline;
         }
     }
@@ -167,8 +167,8 @@ impl FleetTimelines {
 
     /// Returns the outages of the target `parent` within `era`, the period in which another target
     /// was configured to depend on it.
-    fn parent_outages(&self, plan: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
-        let rules = &plan.targets[parent].rules;
+    fn parent_outages(&self, layout: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
+        let rules = &layout.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
     }
@@ -190,6 +190,7 @@ impl FleetTimelines {
             return None;
         }
 
+        // An uplink outage doesn't suppress the failures of a heartbeat check.
         let uplink = (!target.is_heartbeat).then_some((&self.uplinks[agent], State::Unknown));
         let parents = parents.iter().map(|outages| (outages, State::Unreachable));
         let mut recheck_at = None;
@@ -226,6 +227,7 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
         times.extend(row.changes.iter().map(|(at, _)| *at));
     }
+    // `Wall(u64::MAX)` marks a period that has not ended, so nothing changes at that time.
     times.retain(|at| *at < Wall(u64::MAX));
     if let Some(first) = times.iter().min().copied() {
         times.extend(rules.changes().filter(|at| *at > first));

@@ -103,13 +103,13 @@ impl Health {
             self.recent.pop_front();
         }
 
-        let Some((new, since)) = self.decision(rules) else {
+        let Some((new_state, since)) = self.decision(rules) else {
             return;
         };
-        let before = self.decided;
-        let since = before.map_or(since, |(_, began)| since.max(began));
-        self.decided = Some((new, since));
-        if before.is_some_and(|(old, _)| old.is_responding() != new.is_responding()) {
+        let previous = self.decided;
+        let since = previous.map_or(since, |(_, began)| since.max(began));
+        self.decided = Some((new_state, since));
+        if previous.is_some_and(|(old_state, _)| old_state.is_responding() != new_state.is_responding()) {
             self.recent.clear();
         }
     }
@@ -119,7 +119,7 @@ impl Health {
     fn decision(&self, rules: &Rules) -> Option<(State, Wall)> {
         let (newest, at) = *self.recent.back()?;
         let since = match (self.decided.map(|(state, _)| state), newest) {
-            (Some(same), _) if same == newest => None,
+            (Some(current), _) if current == newest => None,
             (_, State::Down) => self.run_start(rules.down_after, |s| s == State::Down),
             (None, _) => Some(at),
             (Some(State::Down), _) => self.run_start(rules.up_after, |s| s != State::Down),

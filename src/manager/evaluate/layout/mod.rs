@@ -99,24 +99,25 @@ impl FleetLayout {
         period: Span,
         rows: impl Iterator<Item = (&'n Name, &'n Name)>,
     ) -> FleetLayout {
-        let known = fleet.agents.iter().map(|agent| &agent.name);
-        let mut agents: HashMap<&Name, AgentNo> = known.zip((0..).map(AgentNo)).collect();
-        let mut plan = FleetLayout::default();
+        let agent_names = fleet.agents.iter().map(|agent| &agent.name);
+        let mut agents: HashMap<&Name, AgentNo> = agent_names.zip((0..).map(AgentNo)).collect();
+        let mut layout = FleetLayout::default();
         for (target, agent) in rows {
-            plan.add_row(
+            layout.add_row(
                 catalogue.get(target).expect("the catalogue has every row's target"),
                 period.until,
             );
-            let next = AgentNo(agents.len());
-            plan.agents.push(*agents.entry(agent).or_insert(next));
+            // An agent that has left the fleet gets the next unused index.
+            let next_no = AgentNo(agents.len());
+            layout.agents.push(*agents.entry(agent).or_insert(next_no));
         }
-        plan.add_dependencies(catalogue, period);
-        plan.add_anchors(catalogue, &agents);
-        plan.order = topological_order(&plan.targets);
-        for (rank, target) in plan.order.iter().enumerate() {
-            plan.targets[*target].rank = rank;
+        layout.add_dependencies(catalogue, period);
+        layout.add_anchors(catalogue, &agents);
+        layout.order = topological_order(&layout.targets);
+        for (rank, target) in layout.order.iter().enumerate() {
+            layout.targets[*target].rank = rank;
         }
-        plan
+        layout
     }
 
     /// Adds a row (an agent-target pair) for `target`. All rows of one target must be added
@@ -138,6 +139,8 @@ impl FleetLayout {
         self.targets.last_mut().expect("the row's target has been added").rows.end = row + 1;
     }
 
+    /// Records each agent's current and former anchors (the targets that test its uplink). All rows
+    /// must already have been added.
     fn add_anchors(&mut self, catalogue: &Catalogue, agents: &HashMap<&Name, AgentNo>) {
         self.anchors = vec![Vec::new(); agents.len()];
         self.anchors_over_time = vec![Vec::new(); agents.len()];
@@ -153,12 +156,14 @@ impl FleetLayout {
         }
     }
 
+    /// Adds the dependencies between targets that applied at any time during `period`. Current
+    /// dependencies take precedence over former ones, so that the graph stays acyclic.
     fn add_dependencies(&mut self, catalogue: &Catalogue, period: Span) {
         let mut current = Vec::new();
         let mut former = Vec::new();
-        for known in catalogue.targets() {
-            let Some(target) = self.target_nos.get(&known.label) else { continue };
-            for (parent, span) in catalogue.dependencies(known) {
+        for entry in catalogue.targets() {
+            let Some(target) = self.target_nos.get(&entry.label) else { continue };
+            for (parent, span) in catalogue.dependencies(entry) {
                 if span.overlap(period).is_none() {
                     continue;
                 }

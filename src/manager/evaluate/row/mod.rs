@@ -102,7 +102,9 @@ impl RowTimeline {
         }
     }
 
-    /// Applies a streak of identical results, the last of which started at `at`.
+    /// Applies a streak of identical results, the last of which started at `at`. A resulting change
+    /// of state is backdated to the first result that caused it. If `at` precedes the previous
+    /// result, the state changes after `at` are discarded first.
     pub fn apply_streak(&mut self, streak: Streak, at: Wall) {
         self.open_schedule(streak.since);
         let is_success = streak.answered_us.is_some();
@@ -145,8 +147,8 @@ impl RowTimeline {
     /// kept if it agrees with that outcome. Otherwise, the state is determined again from new
     /// results.
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
-        let known = self.changes.partition_point(|(from, _)| *from <= at);
-        Arc::make_mut(&mut self.changes).truncate(known);
+        let keep_count = self.changes.partition_point(|(from, _)| *from <= at);
+        Arc::make_mut(&mut self.changes).truncate(keep_count);
         let decided =
             self.changes.last().filter(|(_, state)| state.is_responding() == Some(is_success));
         self.health = Health::default();
@@ -171,6 +173,7 @@ impl RowTimeline {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN
         });
+        // Undo the stale state that was recorded when probing stopped.
         if has_just_ended && self.is_stale() {
             Arc::make_mut(&mut self.changes).pop();
         }
@@ -348,19 +351,20 @@ impl RowTimeline {
     /// of `window` are ignored.
     fn push_change(&mut self, at: Wall, state: State) {
         let latest = self.changes.last().copied();
-        if at >= self.window.until || latest.is_some_and(|(_, same)| same == state) {
+        if at >= self.window.until || latest.is_some_and(|(_, last_state)| last_state == state) {
             return;
         }
         self.changed = true;
         let changes = Arc::make_mut(&mut self.changes);
-        let at = latest.map_or(at, |(before, _)| before.max(at));
-        if latest.is_some_and(|(before, _)| before == at) {
+        let at = latest.map_or(at, |(last_at, _)| last_at.max(at));
+        if latest.is_some_and(|(last_at, _)| last_at == at) {
             changes.pop();
         }
+        // Only the last change at or before the start of the window is needed.
         if at <= self.window.from {
             changes.clear();
         }
-        if changes.last().is_none_or(|(_, same)| *same != state) {
+        if changes.last().is_none_or(|(_, last_state)| *last_state != state) {
             // Grow by a quarter instead of doubling, because there are many timelines and they
             // rarely change.
             if changes.len() == changes.capacity() {

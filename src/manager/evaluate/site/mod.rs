@@ -240,9 +240,9 @@ fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
 
     let mut resolved: Vec<SiteOutage> = Vec::new();
     for same_cause in outages.chunk_by(|a, b| a.cause == b.cause) {
-        let taken: Vec<Span> = resolved.iter().map(SiteOutage::span).collect();
+        let covered: Vec<Span> = resolved.iter().map(SiteOutage::span).collect();
         for outage in same_cause {
-            let parts = subtract(outage.span(), &taken);
+            let parts = subtract(outage.span(), &covered);
             resolved.extend(parts.into_iter().filter_map(|part| outage.within(part)));
         }
         resolved.sort_by_key(|outage| outage.from);

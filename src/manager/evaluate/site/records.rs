@@ -125,6 +125,8 @@ impl SiteRecords {
             Body::Clock { boot, up_ms } => run.apply_clock(boot, *up_ms, at),
             Body::Began { interval, resumed: true, .. } => run.resume_target(*interval),
             Body::Path { path, .. } => {
+                // A manager has disproved the agent's guess that its internet connection was down,
+                // so discard that outage and the periods that it excused.
                 if let Some(guess) = run.line.take_if(|_| path.overruled) {
                     self.excused.retain(|period| period.last < guess.from);
                 }
@@ -248,11 +250,11 @@ impl Run {
         // No recorded disconnection gives a reliable stop time, so assume that the agent stopped
         // when its first missed probe was due.
         let Schedule { interval, targets } = next.resumed?;
-        let spacing = interval / targets;
+        let probe_spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
-        let last = self.last.after(spacing.saturating_mul(lost_count));
+        let last = self.last.after(probe_spacing.saturating_mul(lost_count));
         let has_missed_probe = next.first > last.after(interval);
-        let due_at = last.after(spacing);
+        let due_at = last.after(probe_spacing);
         if has_missed_probe && next.first.since(due_at) >= RESTART_MAX {
             return Some(due_at);
         }

@@ -63,6 +63,8 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
                 last.span.until = span.until;
                 continue;
             }
+            // Only a gap in the results separates this outage from the previous one, so both follow
+            // the same successful probe.
             Some(last) if !has_answered => last.last_answer,
             // Assume that the last successful probe was one interval before this failure, but no
             // earlier than the end of the previous outage.

@@ -96,11 +96,11 @@ impl Timeline {
     /// Returns the last observed state (up, slow or down) and when it began. Periods in any other
     /// state are ignored.
     pub fn latest(&self) -> Option<(State, Wall)> {
-        let mut known =
+        let mut observed =
             self.changes.iter().rev().filter(|(_, state)| state.is_responding().is_some());
-        let (at, latest) = known.next()?;
-        let before = known.take_while(|(_, state)| state == latest);
-        Some((*latest, before.last().map_or(*at, |(began, _)| *began)))
+        let (at, latest) = observed.next()?;
+        let earlier = observed.take_while(|(_, state)| state == latest);
+        Some((*latest, earlier.last().map_or(*at, |(began, _)| *began)))
     }
 
     /// Returns the outages, oldest first. Each ends with the first successful probe, or at

@@ -118,27 +118,28 @@ impl<K, T> Default for Network<K, T> {
 
 impl<K: Clone + Eq + Hash, T> Network<K, T> {
     /// Records that a host answered a probe. `distance` is the host's address scope, and `began` is
-    /// when the probe started.
+    /// when the probe started. Buffered failures in that scope or a nearer one that began no later
+    /// are blamed on their targets, unless the network may just have recovered from an outage.
     pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
-        for way in &mut self.ways[..=distance as usize] {
+        for route in &mut self.ways[..=distance as usize] {
             // Ignore a probe that began before the network failed, because it doesn't show that the
             // network has recovered.
-            if way.fails.is_none_or(|since| since <= began) {
-                way.heard = way.heard.max(Some(began));
-                was_down |= way.fails.take().is_some();
+            if route.fails.is_none_or(|since| since <= began) {
+                route.heard = route.heard.max(Some(began));
+                was_down |= route.fails.take().is_some();
             }
         }
         if self.waiting.is_empty() && !was_down {
             return;
         }
-        let is_about = |waiting: &Waiting<K, T>| {
-            let Silence { distance: theirs, began: theirs_began, .. } = waiting.silence;
-            waiting.is_open() && theirs <= distance && theirs_began <= began
+        let is_affected = |waiting: &Waiting<K, T>| {
+            let Silence { distance: failed_distance, began: failed_began, .. } = waiting.silence;
+            waiting.is_open() && failed_distance <= distance && failed_began <= began
         };
-        let new = self.waiting.iter().filter(|waiting| is_about(waiting) && !waiting.is_next);
-        let is_doubtful = was_down || hosts(new) >= HOSTS_MIN;
-        for waiting in self.waiting.iter_mut().filter(|waiting| is_about(waiting)) {
+        let first_failures = self.waiting.iter().filter(|waiting| is_affected(waiting) && !waiting.is_next);
+        let is_doubtful = was_down || hosts(first_failures) >= HOSTS_MIN;
+        for waiting in self.waiting.iter_mut().filter(|waiting| is_affected(waiting)) {
             waiting.is_doubted = is_doubtful && !waiting.is_next;
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
@@ -146,8 +147,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             // A network outage may have just ended, so treat every failure up to now as possibly
             // caused by it. Do this for all address scopes (this host, the LAN and the internet),
             // whichever one the response came from.
-            for way in &mut self.ways {
-                (way.fails, way.doubted_until) = (None, now);
+            for route in &mut self.ways {
+                (route.fails, route.doubted_until) = (None, now);
             }
         }
     }
@@ -165,17 +166,18 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         }
     }
 
-    /// Records the result of a probe that got no response.
+    /// Records the result of a probe that got no response. The result is buffered until `decided`
+    /// returns it.
     pub fn silent(&mut self, silence: Silence<K>, result: T) {
-        let way = self.ways[silence.distance as usize];
-        let is_known = self.known_silent.contains(&silence.target);
+        let route = self.ways[silence.distance as usize];
+        let is_known_unresponsive = self.known_silent.contains(&silence.target);
         let is_next =
             self.waiting.iter().any(|w| w.is_doubted && w.silence.target == silence.target);
-        let is_doubted = !is_known && !is_next && silence.began < way.doubted_until;
-        let worked = match way.fails {
+        let is_doubted = !is_known_unresponsive && !is_next && silence.began < route.doubted_until;
+        let worked = match route.fails {
             Some(_) => Some(false),
             None if is_doubted => None,
-            None => (is_known || way.heard >= Some(silence.began)).then_some(true),
+            None => (is_known_unresponsive || route.heard >= Some(silence.began)).then_some(true),
         };
         self.changes += 1;
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
@@ -189,23 +191,23 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
     /// private addresses and public addresses.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
-            let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
-            let all = self.waiting.iter().filter(|waiting| waits(waiting));
-            let Some(first) = all.clone().map(|waiting| waiting.silence.began).min() else {
+            let is_pending = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
+            let pending = self.waiting.iter().filter(|waiting| is_pending(waiting));
+            let Some(first_began) = pending.clone().map(|waiting| waiting.silence.began).min() else {
                 return;
             };
-            if self.ways[distance as usize].heard >= Some(first) {
+            if self.ways[distance as usize].heard >= Some(first_began) {
                 // Hosts at this distance are reachable, so check the next address scope. The order
                 // is this host, private networks, then the internet.
                 continue;
             }
-            let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
+            let is_late = now.since(first_began) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
             if is_late || !may_answer(distance) {
-                let works = hosts(all) < HOSTS_MIN;
-                let from_here = &mut self.ways[distance as usize..];
-                from_here.iter_mut().for_each(|way| way.fails = (!works).then_some(first));
-                let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
-                all.for_each(|waiting| waiting.worked = Some(works));
+                let network_works = hosts(pending) < HOSTS_MIN;
+                let affected_routes = &mut self.ways[distance as usize..];
+                affected_routes.iter_mut().for_each(|route| route.fails = (!network_works).then_some(first_began));
+                let pending = self.waiting.iter_mut().filter(|waiting| is_pending(waiting));
+                pending.for_each(|waiting| waiting.worked = Some(network_works));
             }
             // Don't go on to more distant address scopes. Failures there can't be classified until
             // the network is known to work in the current scope. For example, the internet is only
@@ -222,16 +224,16 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         }
         // If we know whether the network worked during a probe, apply the same answer to any
         // earlier probes of that target that are still unclassified.
-        let mut later: HashMap<K, bool> = HashMap::new();
+        let mut later_outcomes: HashMap<K, bool> = HashMap::new();
         for Waiting { silence, worked, .. } in self.waiting.iter_mut().rev() {
-            *worked = worked.or(later.get(&silence.target).copied());
-            later.extend(worked.map(|worked| (silence.target.clone(), worked)));
+            *worked = worked.or(later_outcomes.get(&silence.target).copied());
+            later_outcomes.extend(worked.map(|worked| (silence.target.clone(), worked)));
         }
         let (decided, waiting): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.waiting).into_iter().partition(|w| w.worked.is_some());
         self.waiting = waiting;
         self.changes += 1;
-        let mut out = Vec::with_capacity(decided.len());
+        let mut results = Vec::with_capacity(decided.len());
         for Waiting { silence, worked, result, .. } in decided {
             let worked = worked == Some(true);
             if worked {
@@ -239,9 +241,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             } else {
                 self.known_silent.remove(&silence.target);
             }
-            out.push((result, worked));
+            results.push((result, worked));
         }
-        out
+        results
     }
 
     /// Removes the targets for which `is_gone` is true, and returns their buffered results.
