@@ -125,7 +125,8 @@ fn find_target<'w>(
 }
 
 /// Returns a callback that applies a [`RowRecord`] to its target's state, creating that state if
-/// necessary.
+/// necessary. `is_estimate` means that the record's time is estimated, because the agent's clock
+/// was not set.
 fn row_updater<'w, C: ResultAccumulator>(
     rows: &'w mut ByName<Box<HistoricalRow<C>>>,
     site: &'w mut SiteRecords,
@@ -134,20 +135,20 @@ fn row_updater<'w, C: ResultAccumulator>(
     is_estimate: bool,
     now: Wall,
 ) -> impl FnMut((&'w CatalogueTarget, &'w ScopeTarget), Wall, RowRecord, Option<&Sample>) {
-    move |(known, target), at, record, sample| {
+    move |(catalogue_target, scope_target), at, record, sample| {
         let scheduled_from = match record {
             RowRecord::Began { resumed: false, .. } => at,
             _ => scope.read.from,
         };
         let is_migrated = scope.catalogue.predates(at);
-        let row = match rows.get_mut(&known.label) {
+        let row = match rows.get_mut(&catalogue_target.label) {
             Some(row) => row,
             // Don't start tracking this agent-target pair if its first record comes after the
             // requested time window.
             None if at >= scope.window.until && !is_migrated => return,
             None => {
-                let row = HistoricalRow::new(scope, known, matcher.assigned(known), scheduled_from);
-                rows.entry(known.label.clone()).or_insert(Box::new(row))
+                let row = HistoricalRow::new(scope, catalogue_target, matcher.assigned(catalogue_target), scheduled_from);
+                rows.entry(catalogue_target.label.clone()).or_insert(Box::new(row))
             }
         };
         row.timeline.apply_record(at, record);
@@ -157,9 +158,9 @@ fn row_updater<'w, C: ResultAccumulator>(
 
         if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);
-            if scope.window.contains(at) && !target.excluded.contains(at) {
+            if scope.window.contains(at) && !scope_target.excluded.contains(at) {
                 let loss = packets.map(|_| row.timeline.loss().last_share());
-                let counts = row.counts_mut(known.group_at(at));
+                let counts = row.counts_mut(catalogue_target.group_at(at));
                 counts.add(at, now, answered_us, is_estimate);
                 if let Some(loss) = loss {
                     counts.add_loss(loss);
@@ -169,6 +170,7 @@ fn row_updater<'w, C: ResultAccumulator>(
 
         let Some(sample) = sample else { return };
         let blames_network = sample.network == Some(false) || sample.is_unresponsive();
+        // A failure that was blamed on the agent's network is evidence of an outage at its site.
         if record == RowRecord::Unknown && blames_network {
             site.excuse(at, row.timeline.interval);
         }
@@ -251,14 +253,14 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     /// `max_causes` entries are kept.
     fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
         let Some((State::Down, since)) = self.timeline.decided() else { return };
-        let mut current = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
+        let mut outage_causes = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
 
         // Date an outage's first cause at the start of the outage, and any further cause at the
         // latest probe. The cause can change if, for example, the agent's network recovers while
         // the target keeps failing.
-        let at = if current.peek().is_some() { self.timeline.last } else { Some(since) };
+        let at = if outage_causes.peek().is_some() { self.timeline.last } else { Some(since) };
         if let Some(at) = at {
-            if current.all(|(_, known)| known.why != failure.why) {
+            if outage_causes.all(|(_, cause)| cause.why != failure.why) {
                 self.causes.push((at, failure.clone()));
             }
         }

@@ -154,32 +154,33 @@ impl DailyStats {
     }
 
     /// Returns a target's state changes, taken from the saved statistics before `from` and from
-    /// `known` afterwards. `known` is computed from the stored records, which may be incomplete
-    /// before `from`.
-    pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
+    /// `replayed` afterwards. `replayed` is computed from the stored records, which may be
+    /// incomplete before `from`.
+    pub fn timeline(&self, target: &Name, replayed: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
-        let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
+        let Some((saved, until)) = saved.zip(self.until) else { return replayed.to_vec() };
         let splice_at = from.min(until);
 
         let mut changes = decode_changes(saved);
         changes.retain(|(at, _)| *at < splice_at);
 
-        let next = known.partition_point(|(at, _)| *at <= splice_at);
-        let state_at_splice = next.checked_sub(1).map_or(State::Stale, |last| known[last].1);
+        let next = replayed.partition_point(|(at, _)| *at <= splice_at);
+        let state_at_splice = next.checked_sub(1).map_or(State::Stale, |last| replayed[last].1);
         changes.push((splice_at, state_at_splice));
-        changes.extend(&known[next..]);
+        changes.extend(&replayed[next..]);
         changes.dedup_by_key(|(_, state)| *state);
         changes
     }
 
     /// Merges a target's saved daily probe counts into `counted`, the counts that were computed
     /// from the stored records. If both have an entry for a day, the one with more probes wins.
+    /// Only the latest `DAYS_MAX` days are returned.
     pub fn days(&self, target: &Name, mut counted: Days) -> Days {
         let saved = self.target(target).map(|target| decode_days(&target.days));
         for (day, saved) in saved.unwrap_or_default() {
-            let known = counted.entry(day).or_default();
-            if known.probes < saved.probes {
-                *known = saved;
+            let counts = counted.entry(day).or_default();
+            if counts.probes < saved.probes {
+                *counts = saved;
             }
         }
         while counted.len() > DAYS_MAX {

@@ -24,9 +24,9 @@ pub(crate) fn prune_catalogue(core: &Arc<Core>) {
     if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {
         return;
     }
-    let oldest_figure = DailyStats::load(core.data(), &core.fleet().catalogue).oldest();
+    let oldest_statistic = DailyStats::load(core.data(), &core.fleet().catalogue).oldest();
     let outcome = oldest_record(core.data())
-        .and_then(|oldest| core.prune_catalogue(horizon.min(oldest).min(oldest_figure)));
+        .and_then(|oldest| core.prune_catalogue(horizon.min(oldest).min(oldest_statistic)));
     if let Err(error) = outcome {
         core.report_failure(error.to_string());
     }

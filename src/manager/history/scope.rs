@@ -48,6 +48,7 @@ impl Scope {
     pub fn new(window: Span, fleet: &Fleet, changes_max: usize) -> Result<Scope> {
         let catalogue = fleet.catalogue();
         let read = Span { from: window.from.before(catalogue.lookback(window.from)), ..window };
+        // Ask for one more than the limit, so that exceeding the limit can be detected.
         let occurrences = catalogue.occurrences(window, EXCLUDED_MAX + 1);
         let mut targets = ByName::default();
         for target in catalogue.targets() {
@@ -85,6 +86,8 @@ impl Scope {
 }
 
 impl ScopeTarget {
+    /// Collects the maintenance periods of `target` from `occurrences`. Fails if more than
+    /// `EXCLUDED_MAX` of them are excluded from uptime.
     fn new(
         target: &CatalogueTarget,
         occurrences: &Occurrences<'_>,

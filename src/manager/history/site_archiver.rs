@@ -65,9 +65,9 @@ pub(super) fn save_if_needed(core: &Core) -> Result<()> {
     let now = core.now();
     let window = Span { from: Series::Days.begins(now), until: now };
     let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-    let mut past: HistoryWindow<NoStatistics> =
+    let mut history: HistoryWindow<NoStatistics> =
         HistoryWindow::read(core.data(), &fleet, scope, now, |_, _, _, _| {})?;
-    past.update_timelines(now);
-    past.connections.extend(core.site_contexts(now));
-    past.sites_to_save(now).save(core.data())
+    history.update_timelines(now);
+    history.connections.extend(core.site_contexts(now));
+    history.sites_to_save(now).save(core.data())
 }

@@ -164,6 +164,7 @@ impl Trends {
         if let Err(error) = DailyStats::move_aside_if_corrupt(core.data()) {
             core.report_failure(error.to_string());
         }
+        // `Mono(0)` makes the first save happen as soon as all stored records have been read.
         let mut save_at = Mono(0);
         loop {
             let has_more = self.reader.lock().expect("reader lock poisoned").read(core, self);
@@ -180,26 +181,27 @@ impl Trends {
         }
     }
 
-    /// Saves the long-term statistics and the counters. Does nothing until the initial replay has
-    /// finished.
+    /// Saves the daily statistics, the site timelines and the counters, and logs any failure.
+    /// Counters of agent-target pairs that are no longer in the fleet are dropped. Does nothing
+    /// until the initial replay has finished.
     pub fn save(&self, core: &Core) {
-        let mut sums = self.lock_data();
-        if !sums.is_complete {
+        let mut trend_data = self.lock_data();
+        if !trend_data.is_complete {
             return;
         }
         let fleet = core.fleet();
-        sums.counters
+        trend_data.counters
             .rows
             .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
-        let saved = sums.past.long_term_stats(core.now()).with_current_labels(&fleet.catalogue());
-        sums.past.connections.extend(core.site_contexts(core.now()));
-        let sites = sums.past.sites_to_save(core.now());
-        let counters = sums.counters.clone();
+        let daily_stats = trend_data.past.long_term_stats(core.now()).with_current_labels(&fleet.catalogue());
+        trend_data.past.connections.extend(core.site_contexts(core.now()));
+        let sites = trend_data.past.sites_to_save(core.now());
+        let counters = trend_data.counters.clone();
         // Release the lock before writing to disk.
-        drop(sums);
+        drop(trend_data);
 
         let counters_result = files::save_json(&core.data().join(COUNTERS_FILE), &counters);
-        for result in [saved.save(core.data()), sites.save(core.data()), counters_result] {
+        for result in [daily_stats.save(core.data()), sites.save(core.data()), counters_result] {
             if let Err(error) = result {
                 core.report_failure(error.to_string());
             }
@@ -256,19 +258,19 @@ impl HistoryReader {
             ..ReplayProgress::default()
         };
         let counted = trends.lock_data().counters.counted.clone();
-        let mut past =
+        let mut history =
             HistoryWindow::read(core.data(), &fleet, scope, now, |matcher, agent, run, record| {
                 progress.advance(run, record.span());
                 if counted.get(&run).is_none_or(|last| record.seq > *last) {
-                    trends.lock_data().counters.take(agent, run, record, matcher);
+                    trends.lock_data().counters.count_record(agent, run, record, matcher);
                 }
             })?;
-        past.update_timelines(now);
-        let mut sums = trends.lock_data();
-        sums.past = past;
-        sums.missing = progress.missing;
-        sums.is_complete = true;
-        sums.counters.counted.clone_from(&progress.last);
+        history.update_timelines(now);
+        let mut trend_data = trends.lock_data();
+        trend_data.past = history;
+        trend_data.missing = progress.missing;
+        trend_data.is_complete = true;
+        trend_data.counters.counted.clone_from(&progress.last);
         self.tail = Some(Tail::new(core.data(), progress.last));
         Ok(())
     }
@@ -278,16 +280,16 @@ impl HistoryReader {
         let Some(tail) = &mut self.tail else { return Ok(false) };
         let mut count = 0;
         tail.poll(RECORDS_PER_EPOCH, |entry| {
-            let mut sums = trends.lock_data();
+            let mut trend_data = trends.lock_data();
             let record = entry.line.map(|line| Record::parse_checked(line, &mut self.names));
             let Some(Ok(record)) = record else {
-                sums.missing += entry.span.count();
+                trend_data.missing += entry.span.count();
                 return ControlFlow::Continue(());
             };
             let clocks = self.clocks.get(core.data(), entry.agent, entry.id);
-            let TrendData { past, counters, .. } = &mut *sums;
+            let TrendData { past, counters, .. } = &mut *trend_data;
             let matcher = past.apply((entry.agent, entry.id), clocks, entry.epoch, &record, now);
-            counters.take(entry.agent, (entry.id, entry.epoch), &record, matcher);
+            counters.count_record(entry.agent, (entry.id, entry.epoch), &record, matcher);
             count += 1;
             if count < RECORDS_PER_POLL {
                 ControlFlow::Continue(())
@@ -334,14 +336,14 @@ impl HistoryWindow<Charts> {
         now: Wall,
         selection: &Selection,
     ) -> Vec<Probes> {
-        let mut all = vec![Probes::default(); by.size().1];
+        let mut totals = vec![Probes::default(); by.size().1];
         let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
         for counts in agents.flat_map(|agent| self.counts(target, agent, selection)) {
-            for (sum, probes) in all.iter_mut().zip(counts.probes(by, now)) {
+            for (sum, probes) in totals.iter_mut().zip(counts.probes(by, now)) {
                 sum.add(probes);
             }
         }
-        all
+        totals
     }
 
     /// Returns a target's uptime and probe counts per hour or day.
@@ -357,16 +359,16 @@ impl HistoryWindow<Charts> {
         selection: &Selection,
     ) -> Vec<Bar> {
         let has_saved_days = by == Series::Days && agent.is_none();
-        let days = if has_saved_days { self.days(target, now, selection) } else { Days::new() };
+        let daily_counts = if has_saved_days { self.days(target, now, selection) } else { Days::new() };
         let bar_ms = by.size().0;
-        let first = by.begins(now).0 / bar_ms;
+        let first_index = by.begins(now).0 / bar_ms;
         // Look up the state changes and the target's settings once, rather than for each of up to
         // 90 bars.
         let changes = self.changes(target, agent, by.begins(now), selection);
         let scoped = self.scope.targets.get(target);
 
         let mut bars = Vec::with_capacity(by.size().1);
-        for (index, probes) in (first..).zip(self.probes(target, agent, by, now, selection)) {
+        for (index, probes) in (first_index..).zip(self.probes(target, agent, by, now, selection)) {
             let span =
                 Span { from: Wall(index * bar_ms), until: Wall((index + 1) * bar_ms).min(now) };
             let uptime = match scoped {
@@ -375,7 +377,9 @@ impl HistoryWindow<Charts> {
             };
             let mut bar = Bar { uptime, probes };
             if bar.probes.probes == 0 && bar.uptime.known_ms == 0 {
-                if let Some(saved) = days.get(&index) {
+                // Count each probe as one millisecond, so that the uptime is the share of
+                // successful probes.
+                if let Some(saved) = daily_counts.get(&index) {
                     bar.uptime.known_ms = saved.probes.into();
                     bar.uptime.down_ms = saved.lost.into();
                     bar.probes = *saved;
@@ -444,7 +448,7 @@ impl Counters {
     }
 
     /// Adds a record to the metric counters, and marks it as the last record counted for `run`.
-    fn take(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
+    fn count_record(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
         match &record.body {
             Body::Result(sample) => {

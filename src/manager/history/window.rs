@@ -113,7 +113,8 @@ pub struct HistoryWindow<C> {
 impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Replays the stored histories of all agents, including agents that have left the fleet.
     ///
-    /// Every record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before querying timelines.
+    /// Every record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before
+    /// querying timelines.
     pub(crate) fn read(
         data: &Path,
         fleet: &Arc<Fleet>,
@@ -122,46 +123,46 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         mut on_record: impl FnMut(&Matcher, &Name, RunId, &Record),
     ) -> Result<HistoryWindow<C>> {
         let saved = DailyStats::load(data, &scope.catalogue);
-        let mut past = HistoryWindow {
+        let mut history = HistoryWindow {
             scope,
             fleet: Arc::clone(fleet),
             data: data.to_path_buf(),
             saved,
             ..HistoryWindow::default()
         };
-        past.saved_sites = SavedSites::load(data);
+        history.saved_sites = SavedSites::load(data);
         for (agent, id, dir) in replay::histories(data)? {
             let state = AgentState::load(data, &agent)?;
-            past.connections.insert(agent.clone(), state.site_context(state.saved));
+            history.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
-            let mut agent_replay = AgentReplay::new(&past.scope, &agent, &dir);
+            let mut agent_replay = AgentReplay::new(&history.scope, &agent, &dir);
             // Find out when the agent last stopped before the queried period, because the period
             // may begin in the middle of an outage of the agent's site.
             if let Some((epoch, end)) =
-                replay::last_end_before(&dir, &clocks, past.scope.read.from)?
+                replay::last_end_before(&dir, &clocks, history.scope.read.from)?
             {
                 agent_replay.site.add_earlier_run(epoch, end);
             }
-            replay::replay_period(&dir, &clocks, past.scope.replayed(), |epoch, record| {
-                agent_replay.apply(&past.scope, &clocks, epoch, record, now);
+            replay::replay_period(&dir, &clocks, history.scope.replayed(), |epoch, record| {
+                agent_replay.apply(&history.scope, &clocks, epoch, record, now);
                 on_record(&agent_replay.matcher, &agent, (id, epoch), record);
             })?;
-            agent_replay.flush(&past.scope, now);
+            agent_replay.flush(&history.scope, now);
 
             // Look up the oldest retained record only after the replay, because the manager may
             // delete old records at any time. Any record that still exists now is certain to have
             // been replayed.
             if let Some(from) = retained_since(data, id, &dir, &clocks)? {
-                past.certain_from.insert(agent.clone(), from);
+                history.certain_from.insert(agent.clone(), from);
             }
             for (span, name) in
                 agent_replay.matcher.agent_names().iter().filter(|(_, name)| **name != agent)
             {
-                past.renamed_agents.entry(name.clone()).or_default().push(span);
+                history.renamed_agents.entry(name.clone()).or_default().push(span);
             }
-            past.replays.entry(agent).or_default().insert(id, agent_replay);
+            history.replays.entry(agent).or_default().insert(id, agent_replay);
         }
-        Ok(past)
+        Ok(history)
     }
 
     /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the
@@ -186,14 +187,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// stale.
     pub fn update_timelines(&mut self, now: Wall) {
         let mut changed = self.take_changed_rows(now);
-        let count = self
+        let row_count = self
             .replays
             .values()
             .flat_map(BTreeMap::values)
             .map(|agent_replay| agent_replay.rows.len())
             .sum();
-        if self.listed_row_count != Some(count) {
-            self.listed_row_count = Some(count);
+        if self.listed_row_count != Some(row_count) {
+            self.listed_row_count = Some(row_count);
             self.rebuild_rows();
             // Treat every agent-target pair as changed, because the rebuild has reset all evaluated
             // timelines.
@@ -359,12 +360,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ) -> Cow<'_, [StateChange]> {
         let timeline = match agent {
             Some(agent) => self.row_no(target, agent).map(|row| self.timelines.row(row)),
-            None => self.plan.target_index(target).map(|no| self.timelines.target(no)),
+            None => self.plan.target_index(target).map(|index| self.timelines.target(index)),
         };
         let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
 
-        let retained = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
-        let complete_from = retained.copied().fold(self.scope.read.from, Wall::max);
+        let oldest_record_times = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
+        let complete_from = oldest_record_times.copied().fold(self.scope.read.from, Wall::max);
         let selected = self.selected_spans(target, selection);
         if agent.is_some() || since >= complete_from {
             return restrict(Cow::Borrowed(changes), &selected);
@@ -462,12 +463,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// added. It is then assumed to exist from the time its probing was first scheduled.
     pub(crate) fn existed(&self, target: &Name, selection: &Selection) -> Spans {
         let catalogue = &self.scope.catalogue;
-        let Some(known) = catalogue.get(target) else { return Spans::default() };
+        let Some(catalogue_target) = catalogue.get(target) else { return Spans::default() };
         let window = self.scope.window;
-        let all = Selection::default();
+        let whole_fleet = Selection::default();
 
-        let mut spans = Vec::from(self.scheduled(target, None, &all));
-        let changes = self.changes(target, None, window.from, &all);
+        let mut spans = Vec::from(self.scheduled(target, None, &whole_fleet));
+        let changes = self.changes(target, None, window.from, &whole_fleet);
         let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([window.until]);
         for (&(from, state), until) in changes.iter().zip(ends) {
             if state.is_responding().is_some() {
@@ -475,8 +476,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             }
         }
         let first = spans.iter().map(|span| span.from).fold(catalogue.started(), Wall::min);
-        spans.extend(known.lifetime().within(Span { from: first.max(window.from), ..window }));
-        Spans::new(spans).intersection(&selection.spans_of(known))
+        spans.extend(catalogue_target.lifetime().within(Span { from: first.max(window.from), ..window }));
+        Spans::new(spans).intersection(&selection.spans_of(catalogue_target))
     }
 
     /// Returns up to [`OUTAGES_MAX`] outages within `window`, newest first. Only targets that are
@@ -498,14 +499,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
     ) -> Vec<Outage> {
-        let mut all: Vec<(DownSpan, &Name)> = Vec::new();
+        let mut down_spans: Vec<(DownSpan, &Name)> = Vec::new();
         for name in self.scope.targets.keys().filter(|name| is_shown(name)) {
             let outages = self.uptime(name, None, window, selection).outages;
-            all.extend(outages.into_iter().map(|outage| (outage, name)));
+            down_spans.extend(outages.into_iter().map(|outage| (outage, name)));
         }
-        all.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
-        all.truncate(limit);
-        all.into_iter()
+        down_spans.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
+        down_spans.truncate(limit);
+        down_spans.into_iter()
             .map(|(outage, target)| self.describe_outage(outage, target, window, selection))
             .collect()
     }
@@ -522,8 +523,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let DownSpan { from, until, ms } = outage;
         // Close an ongoing outage at the time when the target was removed.
         let until = until.or_else(|| {
-            let left = self.existed(target, selection).within(window).last()?.until;
-            (left < window.until).then_some(left)
+            let removed_at = self.existed(target, selection).within(window).last()?.until;
+            (removed_at < window.until).then_some(removed_at)
         });
         let span = Span { from, until: until.unwrap_or(window.until) };
         let agents: Vec<Name> = self
@@ -610,10 +611,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.saved_sites.complete(&ids, timeline, retained_from.max(self.scope.read.from))
     }
 
+    /// Returns the evidence about an agent's site other than its own site records: its
+    /// disconnections and the state of its anchors. An ongoing disconnection is left out if the
+    /// agent has been removed, or if an outage of the manager's own network explains it.
     fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
         let mut context = self.connections.get(agent).cloned().unwrap_or_default();
-        let listed = self.fleet.agents.iter().position(|known| known.name == *agent).map(AgentNo);
-        let agent_no = listed.or_else(|| {
+        let fleet_index = self.fleet.agents.iter().position(|fleet_agent| fleet_agent.name == *agent).map(AgentNo);
+        let agent_no = fleet_index.or_else(|| {
             let row = self.rows.iter().position(|row| row.agent == *agent)?;
             Some(self.plan.agents[row])
         });
@@ -624,12 +628,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             return context;
         }
 
-        let built_in = self.fleet.agents.iter().find(|known| known.is_built_in());
-        if listed.is_none() {
+        let built_in = self.fleet.agents.iter().find(|fleet_agent| fleet_agent.is_built_in());
+        if fleet_index.is_none() {
             // Don't count the disconnection of a removed agent as an outage, because the agent is
-            // not expected to reconnect.
+            // not expected to reconnect. `Wall(0)` excuses it regardless of when it began.
             context.excuse_disconnection(Wall(0));
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
+            // The built-in agent runs on the manager's host, so its site is the manager's own.
             if let Some(since) = self.site(&built_in.name, now).offline_since() {
                 context.excuse_disconnection(since);
             }

@@ -150,14 +150,14 @@ pub fn render(
 /// has run under this agent name. If there are several series, each bucket gets the highest of
 /// their medians.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
-    let sums = view.trends.lock_data();
-    let mut rows = sums
+    let trend_data = view.trends.lock_data();
+    let mut all_series = trend_data
         .past
         .counts(target, agent, &view.names.part)
         .map(|counts| counts.latencies(range, view.now));
-    let mut merged = rows.next().unwrap_or_default();
-    for row in rows {
-        for (highest, us) in merged.iter_mut().zip(row) {
+    let mut merged = all_series.next().unwrap_or_default();
+    for series in all_series {
+        for (highest, us) in merged.iter_mut().zip(series) {
             *highest = us.max(*highest);
         }
     }

@@ -164,6 +164,8 @@ impl Web {
                     continue;
                 }
                 if access::presents_token(request, &file) {
+                    // Don't grant the group's access to a page on another site, which could embed
+                    // the response or measure its timing.
                     if request.is_cross_site_embed() {
                         break;
                     }
@@ -188,6 +190,9 @@ impl Web {
         view
     }
 
+    /// Takes a new snapshot of the targets, agents and events for the access level `grant`, and
+    /// refreshes the shared statistics. `created` is the time from which the view's cache lifetime
+    /// is measured.
     fn build_view(&self, grant: &Grant, created: Mono) -> View {
         let now = self.core.now();
         let names = match grant {

@@ -97,6 +97,8 @@ fn feed_xml(
     )
 }
 
+/// Formats an outage as an Atom entry. The entry's ID is derived from the manager's ID, the
+/// target's public name and the outage's start, so it doesn't change when the outage ends.
 fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
     let Outage { target, from, agents, .. } = outage;
     let public_name = names.public_names.get(target).unwrap_or(target);

@@ -130,7 +130,7 @@ impl DisplayNames {
         // Look up the target as it was at the time of the event, because its name or group may have
         // changed since then.
         let label = match self.fleet.catalogue.holder(target, event.at) {
-            Some(known) if self.part.has_part(known, known.group_at(event.at)) => &known.label,
+            Some(holder) if self.part.has_part(holder, holder.group_at(event.at)) => &holder.label,
             Some(_) => return None,
             None => &*target,
         };

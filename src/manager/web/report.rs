@@ -24,17 +24,17 @@ const CSV: &str = "text/csv; charset=utf-8";
 /// Times are shown in the fleet's time zone, unless the report covers a single group that has its
 /// own time zone.
 pub fn page(web: &Web, view: &View, request: &Request) -> Result {
-    let (patterns, part) = match &view.grant {
+    let (patterns, selection) = match &view.grant {
         Grant::Public => return access::login(&view.grant),
         Grant::Everything => {
             (requested_patterns(&view.names, request)?, selected_part(&view.names, request)?)
         }
         Grant::Group(group) => {
-            let own = format!("{GROUP}{group}");
-            if request.query("target").is_some_and(|target| target != own) {
+            let own_pattern = format!("{GROUP}{group}");
+            if request.query("target").is_some_and(|target| target != own_pattern) {
                 return Err(Reply::text(403, "target: this token covers only its own group"));
             }
-            (own.parse().into_iter().collect(), Selection::of_group(group))
+            (own_pattern.parse().into_iter().collect(), Selection::of_group(group))
         }
     };
     let format = keyword(request, "format")?.unwrap_or(Format::Html);
@@ -46,7 +46,7 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
 
     let zone = web.core.fleet().zone_for(&patterns);
     let period = requested_period(view, request, &zone)?;
-    let mut report = build(web, request, period, &patterns, &part)?;
+    let mut report = build(web, request, period, &patterns, &selection)?;
     if view.is_public() {
         report = report.without_private_details();
     }
@@ -63,10 +63,10 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
 /// Handles `/api/v1/report`, which returns the same document as `tcpmon-manager report --json`.
 pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     let patterns = requested_patterns(&view.names, request)?;
-    let part = selected_part(&view.names, request)?;
+    let selection = selected_part(&view.names, request)?;
     let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
     let period = ReportRequest::new(window, view.now, view.names.fleet.zone_for(&patterns));
-    Ok(Reply::new(JSON, build(web, request, period, &patterns, &part)?.json()))
+    Ok(Reply::new(JSON, build(web, request, period, &patterns, &selection)?.json()))
 }
 
 /// Builds the report for `period`. `selection` holds the targets that `patterns` select.
@@ -78,12 +78,12 @@ fn build(
     selection: &Selection,
 ) -> Result<Report> {
     let fleet = web.core.fleet();
-    let mut wanted = period.for_customer(&fleet, patterns);
+    let mut report_request = period.for_customer(&fleet, patterns);
     if let Some(rule) = keyword(request, "unobserved")? {
-        wanted.unobserved = rule;
+        report_request.unobserved = rule;
     }
     let _guard = web.reading.lock().expect("the history lock is not poisoned");
-    Ok(report::build(web.core.data(), &fleet, wanted, selection)?)
+    Ok(report::build(web.core.data(), &fleet, report_request, selection)?)
 }
 
 /// Returns a report request for the period given by `month`, or by `since` and `until`.

@@ -59,6 +59,8 @@ pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     page.add_live_element("o", "q", "section", &[("section", content)]);
 }
 
+/// Formats a site outage as an HTML list item with its start, cause and duration. Only an ongoing
+/// outage is styled as down.
 fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     let cause = match outage.cause {
         SiteCause::Host => "host off",

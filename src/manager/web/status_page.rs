@@ -76,6 +76,7 @@ pub fn render(web: &Web, view: &View, query: &Query) -> Page {
 
     let sites = sites::recent(view);
     if !view.is_public() {
+        // Suggest the next setup steps while the installation is new.
         if table.age < HOUR && view.agents.len() < 2 {
             let notify = if view.names.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
             page.html += &format!(include_str!("next.html"), notify = notify);
@@ -334,17 +335,17 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> String {
         }
         head += "<td></td><td></td></tr></thead>";
     }
-    let rows: String = matrix.rows.iter().map(|line| matrix_row(view, line)).collect();
+    let rows: String = matrix.rows.iter().map(|row| matrix_row(view, row)).collect();
     format!("<table class=\"s\">{head}<tbody>{rows}</tbody></table>")
 }
 
-fn matrix_row(view: &View, line: &MatrixRow<'_>) -> String {
-    let name = target_link(line.target);
-    let class = line.class;
-    let cells: String = line.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
+fn matrix_row(view: &View, row: &MatrixRow<'_>) -> String {
+    let name = target_link(row.target);
+    let class = row.class;
+    let cells: String = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration =
-        line.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
-    let fault = if view.is_public() { "" } else { &line.fault };
+        row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
+    let fault = if view.is_public() { "" } else { &row.fault };
     format!(
         "<tr class=\"{class}\"><th scope=\"row\">{name}</th>{cells}<td>{duration}</td><td>{fault}</td></tr>"
     )
@@ -421,8 +422,8 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
         criteria.push(state.to_string());
     }
     let criteria = criteria.join(", ");
-    let found = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
-    format!("Only {criteria}: {found} of {total} targets · <a href=\"./\">Show all</a>")
+    let count_text = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
+    format!("Only {criteria}: {count_text} of {total} targets · <a href=\"./\">Show all</a>")
 }
 
 /// Adds the targets to the page, group by group.
@@ -460,6 +461,7 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
     page.html += "</div>";
 }
 
+/// Adds a table with one row per target to the page. Each row links to the target's own page.
 fn add_table<'r>(
     page: &mut Page,
     table: &Table<'_>,

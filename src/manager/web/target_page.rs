@@ -86,6 +86,8 @@ fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
     outages
 }
 
+/// Adds the banner with the target's state, how long it has lasted, and the target's group and
+/// tags. The address and the failure notes are omitted in public views.
 fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &FleetTarget) {
     let state = match status.state {
         State::Up if status.flapping => "flapping",
@@ -153,13 +155,13 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
 /// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
 /// no downtime, the note gives the share of failed probes instead.
 fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
-    let sums = view.trends.lock_data();
-    let uptime = sums.past.uptime_of(target, None, days, view.now, &view.names.part);
+    let trend_data = view.trends.lock_data();
+    let uptime = trend_data.past.uptime_of(target, None, days, view.now, &view.names.part);
 
     let (series, bar_count) =
         if days == 1 { (Series::Hours, 24) } else { (Series::Days, days as usize) };
     let mut probes = Probes::default();
-    for bar in sums
+    for bar in trend_data
         .past
         .probes(target, None, series, view.now, &view.names.part)
         .into_iter()
@@ -248,6 +250,8 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
     }
 }
 
+/// Formats an outage as an HTML list item with its start, duration and cause, and the agents that
+/// saw it.
 fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> String {
     let mut notes = Vec::new();
     if outage.until.is_none() {

@@ -104,14 +104,14 @@ impl<'s> LocationMatrix<'s> {
             .iter()
             .filter(|agent| targets.iter().any(|target| cell(target, agent).is_some()))
             .collect();
-        let places = probers
+        let columns = probers
             .iter()
             .map(|agent| LocationColumn { name: agent.name.to_string(), is_lost: agent.is_lost })
             .collect();
 
-        let mut lines = Vec::new();
+        let mut matrix_rows = Vec::new();
         for target in targets {
-            lines.push(MatrixRow {
+            matrix_rows.push(MatrixRow {
                 target: target.name,
                 class: class(target),
                 since: since(target),
@@ -119,7 +119,7 @@ impl<'s> LocationMatrix<'s> {
                 fault: fault(target, agents),
             });
         }
-        LocationMatrix { locations: places, rows: lines }
+        LocationMatrix { locations: columns, rows: matrix_rows }
     }
 
     /// Reduces the matrix to at most `max_columns` columns. The locations whose results differ most
@@ -129,28 +129,28 @@ impl<'s> LocationMatrix<'s> {
             return self;
         }
         // If each target is probed from at most one location, merge all locations into one column.
-        let is_sparse = self.rows.iter().all(|line| line.cells.iter().flatten().count() <= 1);
+        let is_sparse = self.rows.iter().all(|row| row.cells.iter().flatten().count() <= 1);
         let kept_count = if is_sparse { 0 } else { max_columns.saturating_sub(1) };
         let mut columns = self.columns_by_rarity();
         let (kept, merged) = columns.split_at_mut(kept_count);
         kept.sort_unstable();
 
-        for line in &mut self.rows {
+        for row in &mut self.rows {
             let to_merge: Vec<&Cell> =
-                merged.iter().filter_map(|&column| line.cells[column].as_ref()).collect();
-            let mut cells: Vec<_> = kept.iter().map(|&column| line.cells[column].clone()).collect();
+                merged.iter().filter_map(|&column| row.cells[column].as_ref()).collect();
+            let mut cells: Vec<_> = kept.iter().map(|&column| row.cells[column].clone()).collect();
             cells.push(merge_cells(&to_merge));
-            line.cells = cells;
+            row.cells = cells;
         }
 
         let noun = if kept.is_empty() { "agents" } else { "others" };
-        let mut places: Vec<_> =
+        let mut new_columns: Vec<_> =
             kept.iter().map(|&column| self.locations[column].clone()).collect();
-        places.push(LocationColumn {
+        new_columns.push(LocationColumn {
             name: format!("{} {noun}", merged.len()),
             is_lost: merged.iter().all(|&column| self.locations[column].is_lost),
         });
-        self.locations = places;
+        self.locations = new_columns;
         self
     }
 

@@ -85,7 +85,7 @@ fn draw(
         snapshot.zone = zone;
     }
     let targets = snapshot.targets_by_severity();
-    let (shown, next) = targets.split_at(targets.len().min(rows));
+    let (shown, overflow) = targets.split_at(targets.len().min(rows));
 
     let mut lines = vec![header(&snapshot), StyledLine::default()];
     if snapshot.total == 0 && snapshot.unassigned > 0 {
@@ -95,8 +95,9 @@ fn draw(
     } else {
         lines.extend(table::lines(&snapshot, shown, size.columns));
     }
+    // Pad the table to a fixed height: the header, a blank line, the column titles and the rows.
     lines.resize(3 + rows, StyledLine::default());
-    lines.extend(overflow_lines(next, size.columns));
+    lines.extend(overflow_lines(overflow, size.columns));
     let footer_at = size.rows.saturating_sub(2);
     lines.extend(notes_and_events(&snapshot, footer_at.saturating_sub(lines.len())));
     lines.resize(footer_at, StyledLine::default());

@@ -127,6 +127,8 @@ fn guessing_note(snapshot: &Snapshot) -> String {
     )
 }
 
+/// Formats an agent's table row: its name, when it was last seen, its configuration revision, and
+/// its state with any problems.
 fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
     let last_seen = agent.link.as_ref().and_then(|link| link.last_seen);
     let revision = match &agent.link {
@@ -169,6 +171,8 @@ fn receiver_note(receiver: &Receiver, now: Wall) -> String {
     refused.join("; ")
 }
 
+/// Formats a table of each export's destination, delivery counts and current failure. Empty if
+/// there are no exports.
 fn exports_table(exports: &[ExportRow], now: Wall) -> String {
     let mut rows = Vec::new();
     for (rule, progress) in exports {

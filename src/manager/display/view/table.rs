@@ -112,7 +112,7 @@ fn add_location_columns(
 
     let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);
     for (index, location) in matrix.locations.iter().enumerate() {
-        let cells = matrix.rows.iter().map(|line| location_cell(line.cells[index].as_ref()));
+        let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
         add_column(lines, &location.name, cells.collect());
     }
 }

@@ -68,17 +68,17 @@ pub(super) struct Accountant<'w> {
 
 impl<'w> Accountant<'w> {
     pub fn new(
-        past: &'w HistoryWindow<ProbeCounts>,
-        part: &'w Selection,
+        history: &'w HistoryWindow<ProbeCounts>,
+        selection: &'w Selection,
         now: Wall,
     ) -> Accountant<'w> {
         let mut sites = BTreeMap::new();
-        for target in past.scope.targets.keys() {
-            for agent in past.agents_of(target) {
-                sites.entry(agent).or_insert_with(|| past.site(agent, now));
+        for target in history.scope.targets.keys() {
+            for agent in history.agents_of(target) {
+                sites.entry(agent).or_insert_with(|| history.site(agent, now));
             }
         }
-        Accountant { past, part, sites }
+        Accountant { past: history, part: selection, sites }
     }
 
     /// Divides the time in which a target existed (the `existed` periods) into up, down, excluded
@@ -103,10 +103,10 @@ impl<'w> Accountant<'w> {
         // calculation.
         let scoped = &self.past.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
-        let timely = excluding
+        let excluded_in_advance = excluding
             .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
-        let late = scoped.excluded.intersection(periods).without(&Spans::new(timely.collect()));
-        stats.excluded_afterwards_ms += late.total_ms();
+        let excluded_afterwards = scoped.excluded.intersection(periods).without(&Spans::new(excluded_in_advance.collect()));
+        stats.excluded_afterwards_ms += excluded_afterwards.total_ms();
         stats
     }
 
@@ -152,17 +152,17 @@ impl<'w> Accountant<'w> {
     /// Returns the possible reasons why a target's state was unknown at times, the most certain
     /// first.
     fn explanations(&self, target: &Name) -> Vec<Explanation> {
-        let line = self.site_outages(target, &[SiteCause::Lan, SiteCause::Line]);
-        let known = [
+        let network_outages = self.site_outages(target, &[SiteCause::Lan, SiteCause::Line]);
+        let outages_by_cause = [
             (UnobservedCause::Host, self.site_outages(target, &[SiteCause::Host])),
             (UnobservedCause::Agent, self.site_outages(target, &[SiteCause::Agent])),
-            (UnobservedCause::Line, line),
+            (UnobservedCause::Line, network_outages),
         ];
-        let unknown = self.site_outages(target, &[SiteCause::Unknown]);
+        let unexplained_outages = self.site_outages(target, &[SiteCause::Unknown]);
         let stopped = self.stopped_periods(target);
 
         let mut explanations = Vec::new();
-        for (cause, periods) in &known {
+        for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, periods.clone(), None));
         }
         explanations.extend([
@@ -173,7 +173,7 @@ impl<'w> Accountant<'w> {
             // its internet connection (`Line`).
             explanation(
                 UnobservedCause::Line,
-                unknown.clone().without(&stopped),
+                unexplained_outages.clone().without(&stopped),
                 Some(State::Unknown),
             ),
         ]);
@@ -181,12 +181,12 @@ impl<'w> Accountant<'w> {
         // target's results that is longer than the outage itself, because the gap runs from the
         // last probe before it to the first probe after it.
         let margin = self.margin(target);
-        for (cause, periods) in &known {
+        for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, widened(periods, margin), None));
         }
         explanations.extend([
             explanation(UnobservedCause::Agent, stopped.clone(), None),
-            explanation(UnobservedCause::Agent, widened(&unknown, margin), Some(State::Stale)),
+            explanation(UnobservedCause::Agent, widened(&unexplained_outages, margin), Some(State::Stale)),
             explanation(UnobservedCause::Agent, widened(&stopped, margin), Some(State::Stale)),
         ]);
         explanations
@@ -263,11 +263,11 @@ impl<'w> Accountant<'w> {
         let window = self.past.scope.window;
         let mut pending = Vec::new();
         for agent in self.past.agents_of(target) {
-            if !self.past.fleet.agents.iter().any(|known| known.name == *agent) {
+            if !self.past.fleet.agents.iter().any(|fleet_agent| fleet_agent.name == *agent) {
                 continue;
             }
             let assigned = self.past.expected_from(target, agent);
-            let Some(end) = assigned.iter().filter_map(|span| span.overlap(window)).next_back()
+            let Some(last_assignment) = assigned.iter().filter_map(|span| span.overlap(window)).next_back()
             else {
                 continue;
             };
@@ -276,9 +276,9 @@ impl<'w> Accountant<'w> {
             // latest record. Use that time to decide whether its results are complete.
             let delivered_until = self.sites[agent].running.last().map(|span| span.until);
             let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
-            let is_complete = last_probe.max() >= Some(end.until)
-                || delivered_until >= Some(end.until.after(STORED_WITHIN))
-                || (end.until < window.until && delivered_until >= Some(end.until));
+            let is_complete = last_probe.max() >= Some(last_assignment.until)
+                || delivered_until >= Some(last_assignment.until.after(STORED_WITHIN))
+                || (last_assignment.until < window.until && delivered_until >= Some(last_assignment.until));
             if !is_complete {
                 pending.push(PendingAgent { name: agent.clone(), delivered_until });
             }
@@ -341,14 +341,14 @@ impl<'w> Accountant<'w> {
 /// maintenance. To avoid that, the time before the edit is left out if `earlier` already covers all
 /// of it.
 fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
-    let Some(past) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
+    let Some(retroactive) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
         return Some(period.span);
     };
     let alike = earlier
         .iter()
         .filter(|other| other.exclude == period.exclude && other.entered < period.entered);
     let covered = Spans::new(alike.map(|other| other.span).collect());
-    if !Spans::new(vec![past]).without(&covered).is_empty() {
+    if !Spans::new(vec![retroactive]).without(&covered).is_empty() {
         return Some(period.span);
     }
     period.span.overlap(Span { from: period.entered, ..Span::ALL })

@@ -60,6 +60,8 @@ impl Report {
         self.csv("outages", OUTAGE_COLUMNS)
     }
 
+    /// Formats the array named `list` in the JSON report as CSV, with one column for each key in
+    /// `columns`. A byte order mark is prepended if the result is not pure ASCII.
     fn csv(&self, list: &str, columns: &[&str]) -> String {
         let text = self.json();
         let document = json::parse(text.as_bytes()).expect("a report is valid JSON");

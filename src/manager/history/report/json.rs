@@ -9,12 +9,13 @@ use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
 impl Report {
+    /// Formats the report as a JSON document. The CSV formats are derived from this document.
     pub fn json(&self) -> String {
         document(|o| {
             o.field("since", &self.since).field("until", &self.until);
             o.objects("targets", &self.targets, |o, target| self.write_target(o, target));
-            o.objects("groups", &self.groups, |o, (name, sum)| self.write_totals(o, name, sum));
-            o.objects("tags", &self.tags, |o, (name, sum)| self.write_totals(o, name, sum));
+            o.objects("groups", &self.groups, |o, (name, totals)| self.write_totals(o, name, totals));
+            o.objects("tags", &self.tags, |o, (name, totals)| self.write_totals(o, name, totals));
             o.objects("sites", &self.sites, |o, site| {
                 site.write(o);
                 o.f64("loss", self.loss_at(&site.name).fraction());
@@ -66,6 +67,8 @@ impl Report {
             .u64("excluded_afterwards_ms", stats.excluded_afterwards_ms);
     }
 
+    /// Writes the probe counts, uptime, latencies and outage statistics of a target, an agent, a
+    /// group or a tag. Uptime, observed time and packet loss are written as fractions of 1.
     fn write_stats(&self, o: &mut Object<'_>, name: &Name, stats: &ReportStats) {
         let ReportStats { counted, uptime, certificate, .. } = stats;
         let [p50, p95, p99, max] = counted.quantiles();

@@ -118,7 +118,7 @@ impl Ledger {
             let time_use = if excluded.contains(span.from) {
                 TimeUse::Excluded
             } else {
-                use_at(span.from, changes, explanations)
+                classify_moment(span.from, changes, explanations)
             };
             match ledger.0.last_mut() {
                 Some((last, last_use)) if last.until == span.from && *last_use == time_use => {
@@ -164,19 +164,19 @@ impl Ledger {
 
 /// Classifies the moment `at` as up, down or unobserved. Maintenance windows with `exclude` set are
 /// not considered here, so the caller must check for them first.
-fn use_at(at: Wall, changes: &[StateChange], explanations: &[Explanation]) -> TimeUse {
-    let passed = changes.partition_point(|(from, _)| *from <= at);
-    let state = changes[..passed].last().map_or(State::Stale, |(_, state)| *state);
+fn classify_moment(at: Wall, changes: &[StateChange], explanations: &[Explanation]) -> TimeUse {
+    let next_index = changes.partition_point(|(from, _)| *from <= at);
+    let state = changes[..next_index].last().map_or(State::Stale, |(_, state)| *state);
     match state {
         State::Up | State::Slow => TimeUse::Up,
         State::Down => TimeUse::Down,
         State::Unreachable => TimeUse::Unobserved(UnobservedCause::Dependency),
         State::Stale | State::Unknown => {
-            let found = explanations.iter().find(|explanation| {
-                explanation.state.is_none_or(|only| only == state)
+            let matching = explanations.iter().find(|explanation| {
+                explanation.state.is_none_or(|required| required == state)
                     && explanation.periods.contains(at)
             });
-            TimeUse::Unobserved(found.map_or(UnobservedCause::Uncheckable, |found| found.cause))
+            TimeUse::Unobserved(matching.map_or(UnobservedCause::Uncheckable, |matching| matching.cause))
         }
     }
 }

@@ -202,18 +202,18 @@ pub(crate) fn build(
     let window = request.period;
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
     let evaluated_at = scope.read.until;
-    let mut past = HistoryWindow::read(data, fleet, scope, evaluated_at, |_, _, _, _| {})?;
-    past.update_timelines(evaluated_at);
-    let accountant = Accountant::new(&past, selection, evaluated_at);
+    let mut history = HistoryWindow::read(data, fleet, scope, evaluated_at, |_, _, _, _| {})?;
+    history.update_timelines(evaluated_at);
+    let accountant = Accountant::new(&history, selection, evaluated_at);
 
-    let catalogue = &past.scope.catalogue;
+    let catalogue = &history.scope.catalogue;
     let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
     let removed = catalogue.targets().filter(|target| !target.is_listed());
     let mut targets = Vec::new();
     let mut groups: BTreeMap<Name, ReportStats> = BTreeMap::new();
-    for known in listed.chain(removed) {
-        if let Some(target) = target_report(&past, &accountant, known, selection) {
-            add_to_groups(&mut groups, &past, &accountant, known, &target, selection);
+    for catalogue_target in listed.chain(removed) {
+        if let Some(target) = target_report(&history, &accountant, catalogue_target, selection) {
+            add_to_groups(&mut groups, &history, &accountant, catalogue_target, &target, selection);
             targets.push(target);
         }
     }
@@ -221,7 +221,7 @@ pub(crate) fn build(
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
-    let mut sites = past.sites(window, selection, evaluated_at);
+    let mut sites = history.sites(window, selection, evaluated_at);
     sites.retain(|site| {
         // When selecting by group, use the agent's group membership during the report's period, not
         // its current one. An agent that is in the group now may have been at another customer's
@@ -233,7 +233,7 @@ pub(crate) fn build(
         };
         is_selected || agents.contains(&site.name)
     });
-    let mut deleted = past.deleted();
+    let mut deleted = history.deleted();
     deleted.retain(|(agent, _)| selection.has_agent(agent) || agents.contains(agent));
     let mut pending = accountant.all_pending_agents(&targets);
     let has_missing_results = !pending.is_empty();
@@ -245,7 +245,7 @@ pub(crate) fn build(
         until: window.until,
         groups: groups.into_iter().collect(),
         tags: totals_by_tag(&targets),
-        outages: list_outages(&past, &targets, selection),
+        outages: list_outages(&history, &targets, selection),
         sites,
         deleted,
         partial_outages: accountant.all_partial_outages(&targets),
@@ -313,19 +313,19 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
 /// Returns the report for `target`, or `None` if `selection` did not include the target at any time
 /// in the report's period.
 fn target_report(
-    past: &HistoryWindow<ProbeCounts>,
+    history: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
     target: &CatalogueTarget,
     selection: &Selection,
 ) -> Option<TargetReport> {
-    let Scope { window, catalogue, targets, .. } = &past.scope;
+    let Scope { window, catalogue, targets, .. } = &history.scope;
     let label = &target.label;
 
     let last_selected = selection.spans_of(target).within(*window).last()?;
     if !targets.contains_key(label) {
         return None;
     }
-    let existed = past.existed(label, selection);
+    let existed = history.existed(label, selection);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
     // If no manager has loaded the target from the fleet file yet, it counts as added just now.
     // Include it in a report that ends now, even though it has no history.
@@ -335,14 +335,15 @@ fn target_report(
     }
 
     let end = existed.iter().next_back().unwrap_or(last_selected).until;
+    // `end` is exclusive, so look up the group just before it.
     let group = target.group_at(end.before(Duration::from_millis(1)));
     // In a group's report, use the name that the target had while it was in the group, so as not to
     // reveal a name that another group gave it later.
     let name = if selection.has_only_groups() { target.name_in(group) } else { target.name() };
-    let (all, mut agents) = statistics(past, label, selection);
+    let (all, mut agents) = statistics(history, label, selection);
     agents.retain(|(agent, _)| {
         let took_part = catalogue.predates(window.from)
-            || !past.scheduled(label, Some(agent), selection).is_empty();
+            || !history.scheduled(label, Some(agent), selection).is_empty();
         took_part
             && (selection.has_agent(agent)
                 || catalogue.shows_agent(selection, target, agent, *window))
@@ -367,39 +368,39 @@ fn target_report(
 
 /// Returns a target's overall statistics, and those of each agent.
 fn statistics(
-    past: &HistoryWindow<ProbeCounts>,
+    history: &HistoryWindow<ProbeCounts>,
     target: &Name,
     selection: &Selection,
 ) -> (ReportStats, Vec<(Name, ReportStats)>) {
-    let mut all = availability(past, target, None, selection);
+    let mut overall = availability(history, target, None, selection);
     let mut agents = Vec::new();
-    for agent in past.agents_of(target) {
-        let mut numbers = availability(past, target, Some(agent), selection);
-        numbers.uptime.outages = past.measured_outages(target, agent, selection);
-        for counts in past.counts(target, agent, selection) {
-            numbers.counted.merge(counts);
+    for agent in history.agents_of(target) {
+        let mut agent_stats = availability(history, target, Some(agent), selection);
+        agent_stats.uptime.outages = history.measured_outages(target, agent, selection);
+        for counts in history.counts(target, agent, selection) {
+            agent_stats.counted.merge(counts);
         }
-        let certificates = past.rows_of(target, agent).filter_map(|row| row.certificate.as_deref());
-        numbers.certificate = certificates.last().cloned();
+        let certificates = history.rows_of(target, agent).filter_map(|row| row.certificate.as_deref());
+        agent_stats.certificate = certificates.last().cloned();
 
-        all.counted.merge(&numbers.counted);
-        all.certificate = worst(all.certificate.iter().chain(&numbers.certificate)).cloned();
-        agents.push((agent.clone(), numbers));
+        overall.counted.merge(&agent_stats.counted);
+        overall.certificate = worst(overall.certificate.iter().chain(&agent_stats.certificate)).cloned();
+        agents.push((agent.clone(), agent_stats));
     }
-    (all, agents)
+    (overall, agents)
 }
 
 /// Returns a target's statistics as seen by `agent`, or by all agents if `agent` is `None`. Only
 /// `uptime` and `scheduled_ms` are filled in.
 fn availability(
-    past: &HistoryWindow<ProbeCounts>,
+    history: &HistoryWindow<ProbeCounts>,
     target: &Name,
     agent: Option<&Name>,
     selection: &Selection,
 ) -> ReportStats {
     ReportStats {
-        uptime: past.uptime(target, agent, past.scope.window, selection),
-        scheduled_ms: past.scheduled_ms(target, agent, selection),
+        uptime: history.uptime(target, agent, history.scope.window, selection),
+        scheduled_ms: history.scheduled_ms(target, agent, selection),
         ..ReportStats::default()
     }
 }
@@ -408,15 +409,15 @@ fn availability(
 /// group is credited with the period in which the target was a member.
 fn add_to_groups(
     totals: &mut BTreeMap<Name, ReportStats>,
-    past: &HistoryWindow<ProbeCounts>,
+    history: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
-    known: &CatalogueTarget,
+    catalogue_target: &CatalogueTarget,
     target: &TargetReport,
     selection: &Selection,
 ) {
     let mut groups = HashSet::from([target.group.as_ref()]);
-    for (span, group) in known.groups() {
-        if selection.has_part(known, group) && target.existed.within(span).next().is_some() {
+    for (span, group) in catalogue_target.groups() {
+        if selection.has_part(catalogue_target, group) && target.existed.within(span).next().is_some() {
             groups.insert(group);
         }
     }
@@ -425,12 +426,12 @@ fn add_to_groups(
         if groups.len() == 1 {
             total.merge(&target.all);
         } else {
-            let own_part = Selection::of_group(group);
-            let (stats, _) = statistics(past, &target.label, &own_part);
+            let group_selection = Selection::of_group(group);
+            let (stats, _) = statistics(history, &target.label, &group_selection);
             total.merge(&accountant.with_time(
                 stats,
                 target,
-                &past.existed(&target.label, &own_part),
+                &history.existed(&target.label, &group_selection),
             ));
         }
     }
@@ -439,34 +440,34 @@ fn add_to_groups(
 /// Adds a suffix such as `.former` to duplicate target names, which occur when a name has been
 /// reused. The target that held the name most recently keeps it unchanged.
 fn make_names_unique(targets: &mut [TargetReport]) {
-    let keeping = targets.iter().filter(|target| target.name == target.label);
-    let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
+    let name_holders = targets.iter().filter(|target| target.name == target.label);
+    let mut used_names: HashSet<Name> = name_holders.map(|target| target.name.clone()).collect();
     for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
-        if taken.contains(&target.name) {
+        if used_names.contains(&target.name) {
             // Prefer the target's unique `label`, because users can pass it on the command line to
             // select the target.
             let is_label_usable =
                 target.label.as_str().starts_with(&format!("{}.former", target.name))
-                    && !taken.contains(&target.label);
+                    && !used_names.contains(&target.label);
             target.name = if is_label_usable {
                 target.label.clone()
             } else {
-                former_name(&target.name, |name| taken.contains(name))
+                former_name(&target.name, |name| used_names.contains(name))
             };
         }
-        taken.insert(target.name.clone());
+        used_names.insert(target.name.clone());
     }
 }
 
 /// Returns the outages of `targets`, using the target and agent names that the report shows.
 fn list_outages(
-    past: &HistoryWindow<ProbeCounts>,
+    history: &HistoryWindow<ProbeCounts>,
     targets: &[TargetReport],
     selection: &Selection,
 ) -> Vec<Outage> {
     let by_label: HashMap<&Name, &TargetReport> =
         targets.iter().map(|target| (&target.label, target)).collect();
-    let mut outages = past.newest_outages(usize::MAX, past.scope.window, selection, |label| {
+    let mut outages = history.newest_outages(usize::MAX, history.scope.window, selection, |label| {
         by_label.contains_key(label)
     });
     for outage in &mut outages {

@@ -27,7 +27,7 @@ impl Report {
         for (title, totals) in [("GROUP", &self.groups), ("TAG", &self.tags)] {
             out += &stats_table(
                 title,
-                totals.iter().map(|(name, sum)| self.stats_row(name.as_str(), sum)).collect(),
+                totals.iter().map(|(name, stats)| self.stats_row(name.as_str(), stats)).collect(),
             );
         }
 
@@ -64,6 +64,8 @@ impl Report {
         format!("{heading}: {}", self.describe_period())
     }
 
+    /// Formats one row for `stats_table`: the name, probe count, uptime, observed share, outage
+    /// statistics and latencies. A missing value is shown as a dash.
     fn stats_row(&self, name: &str, stats: &ReportStats) -> [String; 11] {
         let ReportStats { counted, uptime, .. } = stats;
         let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(format_latency)));
@@ -108,6 +110,7 @@ impl Report {
         following_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows)
     }
 
+    /// Formats a table of the targets' outages, newest first, or nothing if there are none.
     fn outage_table(&self) -> String {
         let mut rows = Vec::new();
         for outage in &self.outages {
@@ -140,6 +143,8 @@ impl Report {
         following_table(["PARTIAL OUTAGE", "SEEN FROM", "BEGAN", "LASTED", "WHY"], rows)
     }
 
+    /// Formats a table of the occurrences of maintenance windows, newest first. The notes say
+    /// whether each is excluded from uptime, and whether it was added retroactively.
     fn maintenance_table(&self) -> String {
         let mut rows = Vec::new();
         for entry in self.maintenance.iter().rev() {
@@ -171,6 +176,7 @@ impl Report {
         following_table(["UNOBSERVED", "LASTED", "WHY", "TARGETS"], rows)
     }
 
+    /// Formats a table of the uptime, outages and packet loss of each site (agent location).
     fn site_table(&self) -> String {
         let mut rows = Vec::new();
         for site in &self.sites {
@@ -231,7 +237,7 @@ impl Report {
         let mut rows = Vec::new();
         for target in &self.targets {
             let threshold_ms = target.all.uptime.down_ms + millis(PARTIAL_OUTAGE_DELAY);
-            if target.agents.iter().all(|(_, numbers)| numbers.uptime.down_ms <= threshold_ms) {
+            if target.agents.iter().all(|(_, agent_stats)| agent_stats.uptime.down_ms <= threshold_ms) {
                 continue;
             }
             for (agent, stats) in &target.agents {

@@ -107,7 +107,7 @@ impl Report {
             }
         }
 
-        let mut all = Vec::new();
+        let mut joined = Vec::new();
         for mut periods in by_group_and_cause.into_values() {
             periods.sort_by_key(|period| period.span);
             periods.dedup_by(|next, previous| {
@@ -118,11 +118,11 @@ impl Report {
                 }
                 overlaps
             });
-            all.extend(periods);
+            joined.extend(periods);
         }
-        all.retain(|period| period.span.until.since(period.span.from) >= LISTED_MIN);
-        all.sort_by_key(|period| period.span);
-        all
+        joined.retain(|period| period.span.until.since(period.span.from) >= LISTED_MIN);
+        joined.sort_by_key(|period| period.span);
+        joined
     }
 
     /// Formats `names` as a list. A long list that covers the whole report or a whole group is

@@ -337,16 +337,16 @@ impl<'v> Table<'v> {
     /// probes, and a fixed heading is used instead of `bars`.
     pub fn column_headings(&self, first: &str, bars: &str) -> String {
         let window = format_window(30, self.age);
-        let mut short = "uptime 24 h";
-        let mut long = window.clone();
+        let mut day_heading = "uptime 24 h";
+        let mut month_heading = window.clone();
         let mut bars = bars.to_string();
         if self.has_short_history() {
-            short = "";
-            long = format!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
+            day_heading = "";
+            month_heading = format!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
             bars = format!("<i>{PROBE_BARS} </i>probes");
         }
         format!(
-            "<div class=\"bar\">{first}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{short}</span><span>{long}</span><p><span>{bars}</span><span>now</span></p></div>"
+            "<div class=\"bar\">{first}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{day_heading}</span><span>{month_heading}</span><p><span>{bars}</span><span>now</span></p></div>"
         )
     }
 

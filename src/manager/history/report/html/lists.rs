@@ -21,6 +21,8 @@ impl Report {
         .concat()
     }
 
+    /// Formats the section that lists the targets' outages, oldest first. If there are none, the
+    /// section says so.
     fn outages_html(&self) -> String {
         if self.outages.is_empty() {
             return section("Outages", "<p class=\"none\">No outage was observed.</p>");
@@ -39,6 +41,8 @@ impl Report {
         list("Outages", "", ["Start", "Length", "Target", last_title], &rows)
     }
 
+    /// Formats the section that lists the outages of sites (agent locations), oldest first, with
+    /// the uptime of each affected site. Empty if there are no such outages.
     fn site_outages_html(&self) -> String {
         let mut rows = Vec::new();
         for (site, outage) in newest_outages(&self.sites).into_iter().rev() {
@@ -73,6 +77,8 @@ impl Report {
         list("Failures seen from only some places", intro, titles, &rows)
     }
 
+    /// Formats the section that lists the occurrences of maintenance windows, and highlights those
+    /// that were added retroactively. Empty if there are none.
     fn maintenance_html(&self) -> String {
         let mut rows = Vec::new();
         for entry in &self.maintenance {

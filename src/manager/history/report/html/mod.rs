@@ -85,7 +85,7 @@ impl Report {
         let sum_note = if self.targets.len() > 1 { "summed over all targets" } else { "in total" };
         let unobserved = Ratio(total.time.unobserved_ms, total.time.total_ms()).short_percent();
 
-        let figures = [
+        let headline_stats = [
             figure("Uptime", &self.uptime_html(&total), &format!("of {targets}")),
             figure("Outages", &format_count(self.outages.len() as u64), &outages_note),
             figure("Downtime", &length_or(total.time.down_ms, "None"), sum_note),
@@ -104,7 +104,7 @@ impl Report {
         for caveat in self.caveats() {
             notes += &format!("<li>{}</li>", escape_html(&caveat));
         }
-        format!("<dl class=\"figures\">{}</dl><ul class=\"notes\">{notes}</ul>", figures.concat())
+        format!("<dl class=\"figures\">{}</dl><ul class=\"notes\">{notes}</ul>", headline_stats.concat())
     }
 
     /// Formats the table of targets. If there are several groups, each gets a row with its totals.
@@ -169,6 +169,7 @@ impl Report {
         )
     }
 
+    /// Formats the table cells for uptime, outage count, downtime, excluded and unobserved time.
     fn figure_cells(&self, stats: &ReportStats) -> String {
         let outages = match stats.uptime.outages.len() {
             0 => DASH.to_string(),

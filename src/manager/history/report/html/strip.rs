@@ -103,6 +103,7 @@ impl Calendar {
         };
 
         let mut days = Vec::new();
+        // Walk backwards from the last day. `until` is exclusive, so step back one millisecond.
         let mut date = zone.local(until.offset_by(-1)).date();
         loop {
             let span = Span { from: date.start(zone), until: date.next().start(zone) };
