@@ -31,9 +31,9 @@ pub(crate) fn uptime_ms(wall: Wall, mono: Mono) -> Option<u64> {
     }
     let offset_ms = wall.0.saturating_sub(mono.0 / 1000);
     let mut latest = lock(&LATEST);
-    latest.take_if(|known| known.offset_ms.abs_diff(offset_ms) >= SHIFT_MS_MIN);
-    let known = latest.get_or_insert_with(|| BootTime { offset_ms, booted_at: query() });
-    Some(wall.0.saturating_sub(known.booted_at?.0))
+    latest.take_if(|cached| cached.offset_ms.abs_diff(offset_ms) >= SHIFT_MS_MIN);
+    let cached = latest.get_or_insert_with(|| BootTime { offset_ms, booted_at: query() });
+    Some(wall.0.saturating_sub(cached.booted_at?.0))
 }
 
 fn query() -> Option<Wall> {

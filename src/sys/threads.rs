@@ -110,6 +110,8 @@ impl Pool {
         self.run_job(Box::new(job))
     }
 
+    /// Queues a job, and spawns a thread if too few are idle and the limit allows it. This is the
+    /// non-generic part of `run`.
     fn run_job(self: &Arc<Pool>, job: Task) -> io::Result<()> {
         let mut state = lock(&self.state);
         state.jobs.push_back(job);
@@ -152,6 +154,7 @@ impl Pool {
         drop(self.job_finished.wait_while(lock(&self.state), is_full).expect("mutex poisoned"));
     }
 
+    /// Runs queued jobs on the calling thread, and returns once it has been idle for `IDLE_MAX`.
     fn run_worker(&self) {
         let mut state = lock(&self.state);
         loop {
@@ -221,9 +224,9 @@ impl SerialQueue {
         state.is_running = true;
         drop(state);
 
-        let lane = Arc::clone(self);
+        let queue = Arc::clone(self);
         let submitted = self.pool.run(move || {
-            while let Some(job) = lane.next_job() {
+            while let Some(job) = queue.next_job() {
                 job();
             }
         });

@@ -46,19 +46,21 @@ impl Aes {
 fn expand_key(key: &[u8]) -> Vec<u32> {
     let word = |bytes: &[u8]| u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
     let mut words: Vec<u32> = key.chunks_exact(4).map(word).collect();
-    let len = words.len();
-    let mut constant = 1;
-    for index in len..4 * (len + 7) {
+    let key_words = words.len();
+    let mut round_constant = 1;
+    // AES has `key_words + 6` rounds. It needs a four-word key for each, and an initial one.
+    for index in key_words..4 * (key_words + 7) {
         let mut word = words[index - 1];
-        if index % len == 0 {
-            word = substitute_word(word.rotate_right(8)) ^ constant;
+        if index % key_words == 0 {
+            word = substitute_word(word.rotate_right(8)) ^ round_constant;
             // Double the round constant in GF(256). Only 128-bit keys need enough constants to
             // reach 0x80, which doubles to 0x1b.
-            constant = if constant == 0x80 { 0x1b } else { constant << 1 };
-        } else if index % len == 4 {
+            round_constant = if round_constant == 0x80 { 0x1b } else { round_constant << 1 };
+        } else if index % key_words == 4 {
+            // Only 256-bit keys have this extra step (FIPS 197, section 5.2).
             word = substitute_word(word);
         }
-        words.push(words[index - len] ^ word);
+        words.push(words[index - key_words] ^ word);
     }
     words
 }
@@ -113,6 +115,7 @@ fn substitute_and_shift(state: &Sliced) -> Sliced {
     })
 }
 
+/// Applies the MixColumns step.
 fn mix_columns(state: &Sliced) -> Sliced {
     // XOR each row of the AES state with the next row, wrapping around at the end.
     let sums: Sliced = std::array::from_fn(|row| {
@@ -155,6 +158,7 @@ fn substitute(&[a, b, c, d, e, f, g, h]: &Slices) -> Slices {
     ]
 }
 
+/// Multiplies in GF(16).
 fn product(a: Half, b: Half) -> Half {
     let fourth = a[1] & b[3] ^ a[2] & b[2] ^ a[3] & b[1];
     let fifth = a[2] & b[3] ^ a[3] & b[2];

@@ -44,8 +44,8 @@ impl<const N: usize> PrimeField<N> {
         let mut count = bit_len(&prime) - 1;
         power[count / 64] = 1 << (count % 64);
         while count < 65 * N + 6 {
-            let doubles = count < 65 * N;
-            power = if doubles { field.sum(power, power) } else { field.product(power, power) };
+            let is_doubling = count < 65 * N;
+            power = if is_doubling { field.sum(power, power) } else { field.product(power, power) };
             count += 1;
             if count == 64 * N {
                 field.one = power;

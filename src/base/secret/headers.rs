@@ -51,6 +51,8 @@ impl SecretHeader {
     }
 }
 
+/// Checks the syntax and length of a custom header. Rejects `Content-Length` and
+/// `Transfer-Encoding`, which are set automatically.
 fn check_header(name: &str, value: &str) -> Result<(), String> {
     if name.len() > NAME_BYTES_MAX || !is_token(name.as_bytes()) {
         return Err("expected a header name such as \"X-Api-Key\", without a colon".to_string());

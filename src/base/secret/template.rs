@@ -116,6 +116,7 @@ fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("${") {
         parts.push(Part::Literal(before));
+        // `$${` is an escaped `${`, whose `$` is already at the end of `before`.
         if before.ends_with('$') {
             parts.push(Part::Literal("{"));
             rest = after;
@@ -138,6 +139,9 @@ fn is_variable_name(name: &str) -> bool {
 }
 
 /// Expands a valid template, or a substring of one that does not split a variable reference.
+///
+/// `encode` is applied to each variable's value, but not to literal text. Fails if a variable is
+/// unset or empty.
 fn expand_text(
     text: &str,
     environment: Environment<'_>,

@@ -48,15 +48,16 @@ fn decode_utf16(bytes: &[u8], from_bytes: fn([u8; 2]) -> u16) -> Cow<'static, [u
 /// Curly quotes that delimit a string become straight quotes, and Unicode spaces between tokens
 /// become ASCII spaces. The contents of strings are unchanged.
 pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let plain = normalize(bytes);
-    let Some(text) = std::str::from_utf8(&plain).ok().filter(|text| !text.is_ascii()) else {
-        return plain;
+    let normalized = normalize(bytes);
+    let Some(text) = std::str::from_utf8(&normalized).ok().filter(|text| !text.is_ascii()) else {
+        return normalized;
     };
     let mut out = String::with_capacity(text.len());
     // The quote character that opened the current string, or `None` outside a string.
     let mut opening_quote = None;
     let mut is_escaped = false;
     for char in text.chars() {
+        // Curly quotes are ordinary text inside a string that began with a straight quote.
         let is_quote = char == '"' || (opening_quote != Some('"') && "“”„‟″".contains(char));
         if is_escaped {
             is_escaped = false;
@@ -68,6 +69,7 @@ pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
             is_escaped = char == '\\';
             out.push(char);
         } else if char == '\u{200b}' || (char.is_whitespace() && !char.is_ascii()) {
+            // U+200B is the zero-width space, which Unicode does not classify as whitespace.
             out.push(' ');
         } else {
             out.push(char);

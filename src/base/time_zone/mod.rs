@@ -220,17 +220,17 @@ impl Zone {
         let Some(rules) = &self.rules else {
             return Era { from_s: i64::MIN, offset: &UTC_OFFSET };
         };
-        let passed = rules.transitions.partition_point(|(from_s, _)| *from_s <= at_s);
-        let listed = match rules.transitions[..passed].last() {
+        let past_transitions = rules.transitions.partition_point(|(from_s, _)| *from_s <= at_s);
+        let listed_era = match rules.transitions[..past_transitions].last() {
             Some((from_s, offset)) => Era { from_s: *from_s, offset },
             None => Era { from_s: i64::MIN, offset: &rules.initial },
         };
         match &rules.footer {
-            Some(rule) if passed == rules.transitions.len() => {
+            Some(rule) if past_transitions == rules.transitions.len() => {
                 let era = rule.era_at(at_s);
-                Era { from_s: era.from_s.max(listed.from_s), ..era }
+                Era { from_s: era.from_s.max(listed_era.from_s), ..era }
             }
-            _ => listed,
+            _ => listed_era,
         }
     }
 }

@@ -38,10 +38,13 @@ struct Transition {
 }
 
 impl Rule {
+    /// Parses a rule of the form `std offset [dst [offset],start,end]`. Returns `None` if it is
+    /// malformed, or if it has DST without transition dates.
     pub fn parse(text: &str) -> Option<Rule> {
         let (standard_name, rest) = split_abbreviation(text)?;
         let end = rest.find(|c: char| c.is_ascii_alphabetic() || c == '<').unwrap_or(rest.len());
         let (standard_s, rest) = rest.split_at(end);
+        // POSIX offsets are positive west of Greenwich, so negate them.
         let standard = Offset::new(-parse_seconds(standard_s, 24)?, standard_name);
         if rest.is_empty() {
             return Some(Rule { standard, dst: None });
@@ -49,6 +52,7 @@ impl Rule {
 
         let (dst_name, rest) = split_abbreviation(rest)?;
         let (dst_s, transitions) = rest.split_once(',')?;
+        // By default, DST is one hour ahead of standard time.
         let dst_s =
             if dst_s.is_empty() { standard.seconds + 3600 } else { -parse_seconds(dst_s, 24)? };
         let (start, end) = transitions.split_once(',')?;
@@ -133,6 +137,7 @@ fn parse_seconds(text: &str, hours_max: i64) -> Option<i64> {
 
 /// Parses a transition in one of the forms `Mm.w.d`, `Jn` or `n`, with an optional `/time`.
 fn parse_transition(text: &str) -> Option<Transition> {
+    // The default time is 02:00.
     let (day, time) = text.split_once('/').unwrap_or((text, "2"));
     let (month, week, day) = if let Some(day) = day.strip_prefix('M') {
         let (month, day) = day.split_once('.')?;
@@ -145,6 +150,7 @@ fn parse_transition(text: &str) -> Option<Transition> {
     } else {
         (1, 0, number(day, 0..=365)? + 1)
     };
+    // RFC 9636 extends the range of the hour to -167 through 167.
     Some(Transition { month, week, day, time: parse_seconds(time, 167)? })
 }
 

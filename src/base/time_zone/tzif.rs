@@ -27,6 +27,8 @@ struct Block<'f> {
 /// Parses a zone file. Returns `None` if it is malformed or counts leap seconds.
 pub(super) fn parse(file: &[u8]) -> Option<Rules> {
     let mut rest = file;
+    // Every file starts with a block of 32-bit times. From version 2 on, a block of 64-bit times
+    // follows and supersedes it.
     let mut block = read_block(&mut rest, 4)?;
     let mut footer = None;
     let is_version_1 = file[4] == 0;
@@ -49,7 +51,8 @@ pub(super) fn parse(file: &[u8]) -> Option<Rules> {
     Some(Rules { initial: block.offset(0)?, transitions, footer })
 }
 
-/// Reads a header and its data block, and advances `rest` past them.
+/// Reads a header and its data block, and advances `rest` past them. `time_len` is the size of a
+/// transition time in bytes. Returns `None` if the block is malformed or lists leap seconds.
 fn read_block<'f>(rest: &mut &'f [u8], time_len: usize) -> Option<Block<'f>> {
     let header = take(rest, 1, HEADER_LEN)?;
     if !header.starts_with(b"TZif") {

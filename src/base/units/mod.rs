@@ -115,6 +115,8 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "expected a duration such as \"10s\"".to_string())
 }
 
+/// Parses a duration such as `1h30m` into milliseconds. Returns `None` if it is malformed or
+/// overflows.
 fn parse_duration_ms(text: &str) -> Option<u64> {
     let mut total: u64 = 0;
     let mut units = DURATION_UNITS.iter();
@@ -161,12 +163,12 @@ pub fn parse_seconds(text: &str) -> Option<Duration> {
     if digits.is_empty() || digits.bytes().any(|b| !b.is_ascii_digit()) {
         return None;
     }
-    // Convert to microseconds by shifting the decimal point: keep the first `places` digits,
+    // Convert to microseconds by shifting the decimal point: keep the first `digit_count` digits,
     // padding with zeros if there are too few. Limit the shift to 20 places, because a larger one
     // would overflow `u64` anyway.
-    let places = exponent.parse::<i32>().ok()?.saturating_add(whole.len() as i32 + 6);
-    let places = places.clamp(0, whole.len() as i32 + 20) as usize;
-    let us = format!("0{digits:0<places$.places$}").parse().unwrap_or(u64::MAX);
+    let digit_count = exponent.parse::<i32>().ok()?.saturating_add(whole.len() as i32 + 6);
+    let digit_count = digit_count.clamp(0, whole.len() as i32 + 20) as usize;
+    let us = format!("0{digits:0<digit_count$.digit_count$}").parse().unwrap_or(u64::MAX);
     Some(Duration::from_micros(us))
 }
 
@@ -279,6 +281,7 @@ fn parse_zone_offset_ms(zone: &str) -> Option<i64> {
     let offset = offset.replace(':', "");
     let (hours, minutes) = offset.split_at_checked(2)?;
     let minutes = if minutes.is_empty() { "00" } else { minutes };
+    // Parse the offset as a time on the first day of 1970, which also checks its range.
     let offset_ms = parse_timestamp(&format!("1970-01-01T{hours}:{minutes}"))?.0 as i64;
     match sign {
         "+" => Some(offset_ms),

@@ -31,30 +31,30 @@ fn label_to_ascii(label: &str) -> String {
 /// Encodes one label (section 6.3): its ASCII characters, then a delta for each other code point.
 fn encode(label: &str) -> String {
     let mut out: String = label.chars().filter(char::is_ascii).collect();
-    let basic = out.len() as u32;
-    if basic > 0 {
+    let ascii_count = out.len() as u32;
+    if ascii_count > 0 {
         out.push('-');
     }
 
     let code_points: Vec<u32> = label.chars().map(u32::from).collect();
-    let mut next = INITIAL_N;
+    let mut next_code_point = INITIAL_N;
     let mut delta = 0;
     let mut bias = INITIAL_BIAS;
-    let mut handled = basic;
-    while let Some(smallest) = code_points.iter().copied().filter(|c| *c >= next).min() {
-        delta += (smallest - next) * (handled + 1);
+    let mut handled = ascii_count;
+    while let Some(smallest) = code_points.iter().copied().filter(|c| *c >= next_code_point).min() {
+        delta += (smallest - next_code_point) * (handled + 1);
         for &code_point in &code_points {
             if code_point < smallest {
                 delta += 1;
             } else if code_point == smallest {
                 push_number(&mut out, delta, bias);
-                bias = adapt_bias(delta, handled + 1, handled == basic);
+                bias = adapt_bias(delta, handled + 1, handled == ascii_count);
                 delta = 0;
                 handled += 1;
             }
         }
         delta += 1;
-        next = smallest + 1;
+        next_code_point = smallest + 1;
     }
     out
 }

@@ -33,6 +33,7 @@ impl HttpUrl {
         };
 
         let Some(rest) = rest.strip_prefix(b"//") else {
+            // A reference that changes the scheme must also name a host.
             if is_secure != self.is_secure {
                 return Err(JoinError::InvalidHost);
             }

@@ -234,13 +234,14 @@ fn into_utf8(arg: OsString) -> Result<String, String> {
         .map_err(|raw| format!("argument \"{}\" is not valid UTF-8", raw.to_string_lossy()))
 }
 
-/// Parses one option, taking its value from after `=` or from the next argument.
+/// Parses one option and adds it to `parsed`, taking its value from after `=` or from the next
+/// argument. An option can be given twice only if its help text says "may be repeated".
 fn parse_option(
     arg: &str,
     rest: &mut impl Iterator<Item = String>,
     parsed: &mut Args,
 ) -> Result<(), String> {
-    let (name, inline) = match arg.split_once('=') {
+    let (name, inline_value) = match arg.split_once('=') {
         Some((name, value)) => (name, Some(value)),
         None => (arg, None),
     };
@@ -250,7 +251,7 @@ fn parse_option(
     if !opt.help.contains("may be repeated") && parsed.flag(opt.name) {
         return Err(format!("{name} is given twice"));
     }
-    let value = match (opt.value.is_empty(), inline) {
+    let value = match (opt.value.is_empty(), inline_value) {
         (true, Some(_)) => return Err(format!("{name} takes no value")),
         (true, None) => String::new(),
         (false, Some(value)) => value.to_string(),
@@ -286,8 +287,8 @@ fn version(program: &Program) -> String {
 /// Renders the help text, wrapped at 80 columns.
 pub fn help(program: &Program) -> String {
     let mut out = wrap(&format!("{}: {}", program.name, program.about), 0) + "\n";
-    for (i, usage) in program.usage.iter().enumerate() {
-        let label = if i == 0 { "usage: " } else { "       " };
+    for (index, usage) in program.usage.iter().enumerate() {
+        let label = if index == 0 { "usage: " } else { "       " };
         out += &wrap(&format!("{label}{usage}"), 11);
     }
     out += "\noptions:\n";

@@ -68,8 +68,9 @@ fn modified(path: &Path) -> Option<SystemTime> {
     fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
 }
 
-/// Reads the certificates in `paths` that satisfy `wanted`, and returns them in DER form. Missing,
-/// inaccessible and malformed files are skipped.
+/// Reads the certificates in `paths` that satisfy `wanted`, and returns them in DER form without
+/// duplicates. Each path is a PEM file or a directory of them. Missing, inaccessible and malformed
+/// files are skipped.
 ///
 /// # Errors
 ///
@@ -82,31 +83,31 @@ pub fn load_ca_certificates(
         Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
         Err(_) => vec![path.clone()],
     });
-    let mut found = Vec::new();
+    let mut certificates = Vec::new();
     for file in files {
         let file = match File::open(file) {
             Err(error) if matches!(error.kind(), NotFound | PermissionDenied) => continue,
             file => file?,
         };
-        let mut text = String::new();
+        let mut base64 = String::new();
         for line in BufReader::new(file.take(FILE_BYTES_MAX)).split(b'\n').map_while(io::Result::ok)
         {
             match String::from_utf8_lossy(&line).trim() {
-                "-----BEGIN CERTIFICATE-----" => text.clear(),
+                "-----BEGIN CERTIFICATE-----" => base64.clear(),
                 "-----END CERTIFICATE-----" => {
                     let mut certificate = Vec::new();
-                    let is_valid = base64_decode(text.as_bytes(), &mut certificate);
+                    let is_valid = base64_decode(base64.as_bytes(), &mut certificate);
                     // Skip duplicates, because CA directories contain each certificate under
                     // several names.
-                    if is_valid && wanted(&certificate) && !found.contains(&certificate) {
-                        found.push(certificate);
+                    if is_valid && wanted(&certificate) && !certificates.contains(&certificate) {
+                        certificates.push(certificate);
                     }
                 }
-                line => text.push_str(line),
+                line => base64.push_str(line),
             }
         }
     }
-    Ok(found)
+    Ok(certificates)
 }
 
 #[cfg(test)]

@@ -100,10 +100,10 @@ pub fn read_state_file<T>(
     let bytes = read_prefix(path, max)?;
     let parsed = if bytes.len() <= max { parse(&bytes) } else { None };
     if parsed.is_none() {
-        let aside = set_aside(path)?;
+        let bad_path = set_aside(path)?;
         let path = path.display();
         log::line(format_args!(
-            "read {path}: not {description}; the damaged file is kept as {aside}"
+            "read {path}: not {description}; the damaged file is kept as {bad_path}"
         ));
     }
     Ok(parsed)
@@ -204,19 +204,21 @@ pub(crate) fn is_world_readable(path: &Path) -> bool {
     }
 }
 
+/// Atomically replaces a file with `after` if it still contains `before`, and returns whether it
+/// did. A lock file next to it serializes concurrent edits, so this may block.
 fn compare_and_replace(path: &Path, before: &[u8], after: &[u8], mode: FileMode) -> Result<bool> {
-    let real = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
-    let name = real.file_name().unwrap_or_default().to_string_lossy();
+    let real_path = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
+    let name = real_path.file_name().unwrap_or_default().to_string_lossy();
 
     // Creating this file acquires the lock. A killed process leaves the file behind, so treat it as
     // stale after a timeout.
-    let lock = real.with_file_name(format!(".{name}.lock"));
+    let lock_path = real_path.with_file_name(format!(".{name}.lock"));
     let deadline = clock::mono().after(EDIT_LOCK_TIMEOUT);
-    while fs::File::create_new(&lock)
+    while fs::File::create_new(&lock_path)
         .is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists)
     {
         if clock::mono() > deadline {
-            remove(&lock)?;
+            remove(&lock_path)?;
         }
         clock::sleep(EDIT_LOCK_POLL_INTERVAL);
     }
@@ -224,7 +226,7 @@ fn compare_and_replace(path: &Path, before: &[u8], after: &[u8], mode: FileMode)
     let is_unchanged = (!exists(path) && before.is_empty())
         || read_bounded(path, before.len()).is_ok_and(|current| current == before);
     let saved = if is_unchanged { replace_as(path, after, mode) } else { Ok(()) };
-    let _ = remove(&lock);
+    let _ = remove(&lock_path);
     saved.map(|()| is_unchanged)
 }
 
@@ -239,6 +241,8 @@ fn replace_as(path: &Path, bytes: &[u8], mode: FileMode) -> Result<()> {
     replace_atomically(path, bytes, mode).context(|| format!("write {}", path.display()))
 }
 
+/// Writes `bytes` to a temporary file, renames it over `path` and fsyncs the directory. If `path`
+/// is a symlink, its target is replaced, unless the link belongs to an untrusted user.
 fn replace_atomically(path: &Path, bytes: &[u8], mode: FileMode) -> io::Result<()> {
     let path = match fs::symlink_metadata(path) {
         Ok(metadata) if metadata.is_symlink() && !is_trusted(path) => {
@@ -469,6 +473,8 @@ pub fn is_service_dir_inaccessible(program: &str) -> bool {
     fs::read_dir(&dir).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
+/// Chooses the data directory as `data_dir` describes, using `env` to look up environment
+/// variables. `given` is the value of `--data`.
 fn data_dir_in(
     program: &str,
     given: Option<&str>,

@@ -19,7 +19,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// The program keeps running while the directory is missing. When the directory reappears, the
 /// thread locks it again and calls `on_return`. If a disk with a different ID is mounted over the
-/// directory, the program restarts with the data on that disk.
+/// directory, the program restarts with the data on that disk. The process exits if another process
+/// has locked the directory in the meantime.
 pub fn watch_data_dir(
     dir: &Path,
     mut lock: DirLock,
@@ -31,25 +32,27 @@ pub fn watch_data_dir(
     threads::start("data", STACK_BYTES, move || {
         loop {
             clock::sleep(POLL_INTERVAL);
-            let found = if still_locks(&lock, &dir) { None } else { read_id(&dir) };
-            let name = display_path(&dir);
-            match found {
-                Some(found) if found == id => {}
+            let stored_id = if still_locks(&lock, &dir) { None } else { read_id(&dir) };
+            let dir_name = display_path(&dir);
+            match stored_id {
+                Some(stored_id) if stored_id == id => {}
+                // The original file system now holds the mount point, so a disk was mounted over
+                // the directory.
                 Some(_) if original_device.is_some() && parent_device(&dir) == original_device => {
-                    log::line(format_args!("a disk was mounted at {name}; restarting"));
+                    log::line(format_args!("a disk was mounted at {dir_name}; restarting"));
                     exit_with(&restart(&dir));
                 }
                 _ => continue,
             }
             match try_lock(&dir) {
-                Ok(Some(again)) => lock = again,
+                Ok(Some(new_lock)) => lock = new_lock,
                 Ok(None) => {
-                    exit_with(&format!("data directory {name} is in use by another process"))
+                    exit_with(&format!("data directory {dir_name} is in use by another process"))
                 }
                 Err(_) => continue,
             }
             match on_return() {
-                Ok(()) => log::line(format_args!("data directory {name} is available again")),
+                Ok(()) => log::line(format_args!("data directory {dir_name} is available again")),
                 Err(error) => log::line(error),
             }
         }
@@ -81,7 +84,7 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
 /// directory's disk is unmounted, revealing another data directory beneath the mount point.
 pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
     match read_id(dir) {
-        Some(found) if found != id => Err(Error::new(format!(
+        Some(stored_id) if stored_id != id => Err(Error::new(format!(
             "data directory {} now belongs to a different instance; check that its disk is mounted",
             display_path(dir)
         ))),

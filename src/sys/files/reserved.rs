@@ -33,7 +33,7 @@ pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
     if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
         let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
         let _ = replace(&spare, filler.as_bytes());
-    } else if read_prefix(&spare, 0).is_ok_and(|first| first != b"\n") {
+    } else if read_prefix(&spare, 0).is_ok_and(|first_byte| first_byte != b"\n") {
         let _ = disk::overwrite(&spare, b"\n");
     }
     Ok(true)

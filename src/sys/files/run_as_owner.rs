@@ -58,11 +58,11 @@ impl FileOperation {
             // stderr.
             let _ = stdin.write_all(input);
         }
-        let outcome =
+        let output =
             child.wait_with_output().context(|| "wait for the child process".to_string())?;
-        let message = String::from_utf8_lossy(&outcome.stderr);
-        match (outcome.status.code(), message.trim_end()) {
-            (Some(0), _) => Ok(Some(outcome.stdout)),
+        let message = String::from_utf8_lossy(&output.stderr);
+        match (output.status.code(), message.trim_end()) {
+            (Some(0), _) => Ok(Some(output.stdout)),
             (Some(EXIT_NOT_FOUND), _) => Ok(None),
             (Some(EXIT_PERMISSION_DENIED), message) => Err(Error::new(format!(
                 "{message} to user {}, who owns {}: give it to that user, or move it",
@@ -74,22 +74,24 @@ impl FileOperation {
     }
 
     /// Runs the operation in the child process, as the owner of `path`, and returns the exit code.
+    ///
+    /// The operation's input is read from stdin. Its output goes to stdout, and an error to stderr.
     fn run_in_child(&self, path: &Path) -> i32 {
         let mut input = Vec::new();
         // Treat special files as missing, because opening a FIFO would block.
-        let is_pipe = path.exists() && !path.is_file() && !path.is_dir();
+        let is_special_file = path.exists() && !path.is_file() && !path.is_dir();
         let outcome = match Owner::controlling(path) {
             Some(owner) => {
                 Err(owner.continue_as_owner(&[self.0.into(), owner.rest.display().to_string()]))
             }
-            None if is_pipe => Ok(None),
+            None if is_special_file => Ok(None),
             None => {
                 let read = io::stdin().read_to_end(&mut input);
                 read.context(|| "read the request".to_string()).and_then(|_| (self.1)(path, &input))
             }
         };
         match outcome {
-            Ok(Some(answer)) => i32::from(io::stdout().write_all(&answer).is_err()),
+            Ok(Some(output)) => i32::from(io::stdout().write_all(&output).is_err()),
             Ok(None) => EXIT_NOT_FOUND,
             Err(error) => {
                 let _ = writeln!(io::stderr(), "{error}");
@@ -125,6 +127,9 @@ impl Owner {
 
     /// Re-executes the current command as the user who owns the directory, with the given
     /// arguments. Returns only on failure.
+    ///
+    /// If there is a terminal, the original command line first runs again in a child process that
+    /// is detached from it. This process relays the output and exits with the same code.
     pub fn continue_as_owner(&self, args: &[String]) -> Error {
         if has_terminal() {
             let mut child_args = vec![OsString::from(CHILD_MARKER)];
@@ -134,8 +139,8 @@ impl Owner {
                 Err(error) => return error,
             }
         }
-        let moved = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
-        let error = match moved {
+        let entered_dir = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
+        let error = match entered_dir {
             // Fail if we ended up in a different directory, which means that the owner of
             // `self.dir` has replaced that directory with a symlink.
             Ok(dir) if dir != self.dir => io::ErrorKind::NotADirectory.into(),
@@ -163,9 +168,9 @@ impl Owner {
         command.spawn().map_err(|error| {
             let uid = self.uid;
             let cause = tidy_os_message(&error.to_string());
-            let instead = command_line_with(&format!("sudo -u '#{uid}'"));
+            let alternative = command_line_with(&format!("sudo -u '#{uid}'"));
             Error::new(format!(
-                "start setsid, which isolates this terminal from user {uid}: {cause}; run this instead: {instead}"
+                "start setsid, which isolates this terminal from user {uid}: {cause}; run this instead: {alternative}"
             ))
         })
     }
@@ -281,12 +286,12 @@ mod unix {
         let is_roots_link =
             metadata.as_ref().is_ok_and(|metadata| metadata.is_symlink() && metadata.uid() == 0);
         let metadata = if is_roots_link { fs::metadata(path) } else { metadata };
-        let (Ok(owner), Ok(me)) = (metadata.map(|metadata| metadata.uid()), uid()) else {
+        let (Ok(owner), Ok(own_uid)) = (metadata.map(|metadata| metadata.uid()), uid()) else {
             return false;
         };
         let is_sudo_user =
-            me == 0 && std::env::var("SUDO_UID").is_ok_and(|uid| uid == owner.to_string());
-        owner == me || owner == 0 || is_sudo_user
+            own_uid == 0 && std::env::var("SUDO_UID").is_ok_and(|uid| uid == owner.to_string());
+        owner == own_uid || owner == 0 || is_sudo_user
     }
 
     impl Owner {
@@ -378,6 +383,7 @@ mod unix {
             }
         }
 
+        // 0o022 is write permission for the group or for others.
         let is_shared = fs::metadata(dir).is_ok_and(|metadata| metadata.mode() & 0o022 != 0);
         let entry = fs::symlink_metadata(dir.join(entry)).ok()?;
         if is_shared && entry.uid() != 0 { Some((dir.to_path_buf(), entry)) } else { None }

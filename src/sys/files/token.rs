@@ -23,6 +23,7 @@ const PASSWORD_FILE_BYTES_MAX: usize = 4096;
 ///
 /// Fails if the file is unreadable, is accessible to other users or does not contain a valid token.
 pub fn read_token(path: &Path) -> Result<String> {
+    // Allow for UTF-16: two bytes per character, a byte order mark and a CRLF.
     let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
     let token = encoding::single_value(&bytes);
     let visible = token.bytes().all(|b| b.is_ascii_graphic());

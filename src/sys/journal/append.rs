@@ -177,9 +177,9 @@ impl Appender {
         }
         let mut files = Vec::new();
         let mut has_fresh = false;
-        for open in self.full.iter_mut().chain(&mut self.open) {
-            has_fresh |= std::mem::take(&mut open.fresh);
-            files.push((Arc::clone(&open.file), open.path.clone(), open.bytes));
+        for segment in self.full.iter_mut().chain(&mut self.open) {
+            has_fresh |= std::mem::take(&mut segment.fresh);
+            files.push((Arc::clone(&segment.file), segment.path.clone(), segment.bytes));
         }
         let job = SyncJob {
             dir: self.dir.clone(),
@@ -196,6 +196,9 @@ impl Appender {
     ///
     /// Returns `false` and does nothing if the job has already been handled, or if its segment
     /// files were abandoned after an error.
+    ///
+    /// If the fsync fails, or another program has modified the open segment, this discards
+    /// everything that is not durable and returns an error.
     pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<bool> {
         if !self.syncing.as_ref().is_some_and(|current| Arc::ptr_eq(current, job)) {
             return Ok(false);
@@ -203,11 +206,11 @@ impl Appender {
         job.run().inspect_err(|_| self.give_up())?;
         self.syncing = None;
         self.check()?;
-        for open in self.full.iter_mut().chain(&mut self.open) {
-            let synced = job.files.iter().find(|(file, ..)| Arc::ptr_eq(file, &open.file));
-            open.durable_bytes = synced.map_or(open.durable_bytes, |(_, _, bytes)| *bytes);
+        for segment in self.full.iter_mut().chain(&mut self.open) {
+            let synced = job.files.iter().find(|(file, ..)| Arc::ptr_eq(file, &segment.file));
+            segment.durable_bytes = synced.map_or(segment.durable_bytes, |(_, _, bytes)| *bytes);
         }
-        self.full.retain(|open| open.durable_bytes < open.bytes);
+        self.full.retain(|segment| segment.durable_bytes < segment.bytes);
         self.durable = job.end;
         self.unsynced_bytes -= job.unsynced_bytes;
         Ok(true)
@@ -217,14 +220,16 @@ impl Appender {
         self.open.as_ref().map_or(Ok(()), OpenSegment::check).inspect_err(|_| self.give_up())
     }
 
+    /// Writes the buffered lines, first creating a segment if none is open. After an error, the
+    /// caller must call `give_up`.
     fn try_write(&mut self) -> Result<Written> {
         let mut fresh = None;
         if self.open.is_none() {
-            fresh = Some(self.begin()?);
+            fresh = Some(self.create_segment()?);
         }
         let open = self.open.as_mut().expect("the segment was opened above");
-        let written = (&*open.file).write_all(self.lines.as_bytes());
-        written.context(|| format!("write {}", open.path.display()))?;
+        let result = (&*open.file).write_all(self.lines.as_bytes());
+        result.context(|| format!("write {}", open.path.display()))?;
         open.bytes += self.lines.len() as u64;
         let bytes = open.bytes;
         self.unsynced_bytes += self.lines.len();
@@ -234,18 +239,20 @@ impl Appender {
         Ok(Written { fresh, bytes })
     }
 
-    fn begin(&mut self) -> Result<Segment> {
+    /// Creates the next segment file, writes its header and makes it the open segment. Returns its
+    /// entry for the index.
+    fn create_segment(&mut self) -> Result<Segment> {
         let base = self.written;
         let path = self.dir.join(base.file_name());
-        let line = base.line();
+        let header_line = base.line();
         let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
-        if let Err(error) = file.write_all(line.as_bytes()) {
+        if let Err(error) = file.write_all(header_line.as_bytes()) {
             // Remove the segment file, which has no complete header. Otherwise, readers could
             // mistake it for the start of the agent's records.
             let _ = disk::remove(&path);
             return Err(error).context(|| format!("write {}", path.display()));
         }
-        let bytes = line.len() as u64;
+        let bytes = header_line.len() as u64;
         let segment = Segment { path: path.clone(), base, last: base.last, bytes };
         let file = Arc::new(file);
         self.open = Some(OpenSegment { file, path, bytes, durable_bytes: 0, fresh: true });
@@ -254,10 +261,10 @@ impl Appender {
 
     /// Abandons the open segments after a failure, and discards everything that is not durable.
     pub fn give_up(&mut self) {
-        for open in self.full.iter().chain(&self.open) {
+        for segment in self.full.iter().chain(&self.open) {
             // Ignore errors: if truncation fails too, the next segment repeats some records, and
             // readers skip those duplicates.
-            let _ = open.truncate_to_durable();
+            let _ = segment.truncate_to_durable();
         }
         self.full.clear();
         self.open = None;

@@ -25,23 +25,23 @@ impl Follower {
         Follower { epoch, next, open: None }
     }
 
-    /// Appends complete lines to `out` until about `bytes` bytes have been added. Stops early after
-    /// sequence number `until` or at the end of the journal. Missing and corrupt records are
+    /// Appends complete lines to `out` until about `byte_limit` bytes have been added. Stops early
+    /// after sequence number `until` or at the end of the journal. Missing and corrupt records are
     /// replaced by gap records with the timestamp `now`.
     pub fn read(
         &mut self,
         index: &Mutex<Index>,
         until: u64,
-        bytes: usize,
+        byte_limit: usize,
         now: Wall,
         out: &mut Vec<u8>,
     ) -> Result<()> {
-        let end = out.len() + bytes;
-        while self.next <= until && out.len() < end {
+        let out_len_limit = out.len() + byte_limit;
+        while self.next <= until && out.len() < out_len_limit {
             if self.open.is_none() && !self.open_segment(index, until, now, out)? {
                 return Ok(());
             }
-            let Some((path, scanner, from)) = &mut self.open else {
+            let Some((path, scanner, opened_at_seq)) = &mut self.open else {
                 return Ok(());
             };
             match scanner.item() {
@@ -58,24 +58,25 @@ impl Follower {
                     out.extend(gap_line(part, now, GapReason::Damaged).bytes());
                     self.next = part.seq + 1;
                     if part != span {
+                        // The scanner has passed the whole hole, so reopen it for the remainder.
                         self.open = None;
                     }
                 }
                 Ok(Item::End) => {
-                    let mut lock = index.lock().expect("journal index lock poisoned");
-                    if *from == self.next {
+                    let mut locked_index = index.lock().expect("journal index lock poisoned");
+                    if *opened_at_seq == self.next {
                         // The segment file ended before the first record that we expected to read,
                         // so it may have been truncated. Correct the segment's last sequence number
                         // in the index.
-                        lock.shorten(path, self.next - 1);
+                        locked_index.shorten(path, self.next - 1);
                     }
                     // Reopen if the index lists more records, either in another segment file or in
                     // a longer file that has replaced this one. Otherwise, stop reading.
-                    let newer = lock.locate(self.epoch, self.next);
-                    if newer.is_none_or(|s| s.path == *path && s.last < self.next) {
+                    let next_segment = locked_index.locate(self.epoch, self.next);
+                    if next_segment.is_none_or(|s| s.path == *path && s.last < self.next) {
                         return Ok(());
                     }
-                    drop(lock);
+                    drop(locked_index);
                     self.open = None;
                 }
                 Err(error) => {
@@ -94,19 +95,19 @@ impl Follower {
         &mut self,
         lines: &[u8],
         until: u64,
-        bytes: usize,
+        byte_limit: usize,
         now: Wall,
         out: &mut Vec<u8>,
     ) {
         // Close the open segment file, because its read position becomes stale once records are
         // read from memory.
         self.open = None;
-        let end = out.len() + bytes;
+        let out_len_limit = out.len() + byte_limit;
         for line in lines.split(|byte| *byte == b'\n') {
             let Ok(span) = record::span(line) else {
                 return;
             };
-            if span.seq > until || out.len() >= end {
+            if span.seq > until || out.len() >= out_len_limit {
                 return;
             }
             if span.seq < self.next {
@@ -141,29 +142,31 @@ impl Follower {
         now: Wall,
         out: &mut Vec<u8>,
     ) -> Result<bool> {
-        let mut lock = index.lock().expect("journal index lock poisoned");
-        let (path, before, scanner) = loop {
-            let Some(segment) = lock.locate(self.epoch, self.next) else {
+        let mut locked_index = index.lock().expect("journal index lock poisoned");
+        let (path, preceding_seq, scanner) = loop {
+            let Some(segment) = locked_index.locate(self.epoch, self.next) else {
                 return Ok(false);
             };
             let path = segment.path.clone();
-            let before = segment.base.last;
+            let preceding_seq = segment.base.last;
             // Open the file while holding the lock, so that no other thread deletes it first.
-            match Scanner::open(&path, self.next.max(before + 1)) {
-                Ok(scanner) => break (path, before, scanner),
+            match Scanner::open(&path, self.next.max(preceding_seq + 1)) {
+                Ok(scanner) => break (path, preceding_seq, scanner),
                 Err(error) => {
                     if files::exists(&path) {
                         return Err(error);
                     }
-                    lock.forget(&path);
+                    locked_index.forget(&path);
                 }
             }
         };
-        let oldest = lock.epoch(self.epoch).is_some_and(|e| e.first() == before + 1);
-        drop(lock);
-        let why = if oldest { GapReason::Deleted } else { GapReason::Damaged };
-        self.give_up(before.min(until), why, now, out);
-        self.open = (before <= until).then_some((path, scanner, self.next));
+        let is_oldest = locked_index.epoch(self.epoch).is_some_and(|e| e.first() == preceding_seq + 1);
+        drop(locked_index);
+        // Segments are deleted oldest first, so records that are missing anywhere else were lost to
+        // damage.
+        let reason = if is_oldest { GapReason::Deleted } else { GapReason::Damaged };
+        self.give_up(preceding_seq.min(until), reason, now, out);
+        self.open = (preceding_seq <= until).then_some((path, scanner, self.next));
         Ok(self.open.is_some())
     }
 }
@@ -175,7 +178,7 @@ impl Follower {
 fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
     let record = Record::parse_unverified(line, &mut Name::from_bytes).ok();
     let record = record.filter(|record| record.span() == span);
-    let (at, why) = match record {
+    let (at, reason) = match record {
         Some(_) if span.first >= next => {
             out.extend_from_slice(line);
             out.push(b'\n');
@@ -185,5 +188,5 @@ fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall
         None => (now, GapReason::Damaged),
     };
     let first = span.first.max(next);
-    out.extend(gap_line(SeqSpan { first, ..span }, at, why).bytes());
+    out.extend(gap_line(SeqSpan { first, ..span }, at, reason).bytes());
 }

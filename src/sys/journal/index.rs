@@ -28,8 +28,8 @@ impl Segment {
     /// without reading the records.
     pub fn end(&self) -> Result<SegmentHeader> {
         let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
-        Ok(read.map_or(self.base, |(found, totals)| SegmentHeader {
-            last: found.last,
+        Ok(read.map_or(self.base, |(segment, totals)| SegmentHeader {
+            last: segment.last,
             totals,
             ..self.base
         }))
@@ -41,9 +41,9 @@ impl Segment {
     /// line may have been created locally and no peer would know its checksum. The end of the file
     /// is searched first, because callers usually ask about a recent record.
     pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
-        for bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
+        for tail_bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
             let mut scanner = Scanner::open(&self.path, seq)?;
-            scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
+            scanner.skip_to_last(tail_bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
                     // Compaction may have added gap and summary records to this segment. They were
@@ -146,27 +146,29 @@ impl Index {
         let mut warnings = Vec::new();
         let names = list_segments(dir)?;
         let mut index = Index { dir: dir.to_path_buf(), epochs: Vec::new() };
-        for (at, found) in names.iter().enumerate() {
-            let next = names.get(at + 1).filter(|n| n.epoch == found.epoch);
-            let known = index.epoch(found.epoch);
-            let from_name = SegmentHeader {
-                last: found.first - 1,
-                totals: known.map(|e| e.totals).unwrap_or_default(),
-                ..SegmentHeader::new(Id(0), found.epoch, found.order)
+        for (position, file) in names.iter().enumerate() {
+            let next_file = names.get(position + 1).filter(|n| n.epoch == file.epoch);
+            let epoch_index = index.epoch(file.epoch);
+            // The fallback for a damaged header. File names do not include the agent, so its ID is
+            // 0.
+            let header_from_name = SegmentHeader {
+                last: file.first - 1,
+                totals: epoch_index.map(|e| e.totals).unwrap_or_default(),
+                ..SegmentHeader::new(Id(0), file.epoch, file.order)
             };
             let until = match depth {
-                Depth::Tails => next.map(|n| n.first - 1),
+                Depth::Tails => next_file.map(|n| n.first - 1),
                 Depth::Everything => None,
             };
-            let path = dir.join(&found.name);
-            if let Some((segment, totals)) = read_segment(&path, from_name, until, &mut warnings)? {
+            let path = dir.join(&file.name);
+            if let Some((segment, totals)) = read_segment(&path, header_from_name, until, &mut warnings)? {
                 // Take the record counts from the segment that reaches the highest sequence number.
                 // Segments can overlap after a failed fsync, so that may not be the newest one.
-                let is_last = known.is_none_or(|known| known.last() <= segment.last);
+                let reaches_furthest = epoch_index.is_none_or(|e| e.last() <= segment.last);
                 let epoch = segment.base.epoch;
                 index.add(segment);
                 match index.epoch_mut(epoch) {
-                    Some(known) if is_last => known.totals = totals,
+                    Some(epoch_index) if reaches_furthest => epoch_index.totals = totals,
                     _ => {}
                 }
             }
@@ -228,19 +230,19 @@ impl Index {
         let base = segment.base;
         let SegmentHeader { epoch, order, .. } = base;
         let position =
-            self.epochs.iter().rposition(|known| known.epoch == epoch).unwrap_or_else(|| {
+            self.epochs.iter().rposition(|e| e.epoch == epoch).unwrap_or_else(|| {
                 let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
                 let new = EpochIndex { epoch, order, segments: Vec::new(), totals: base.totals };
                 self.epochs.insert(position, new);
                 position
             });
-        let known = &mut self.epochs[position];
-        let repeated = known.segments.partition_point(|s| s.base.last < base.last);
-        for old in known.segments.drain(repeated..).filter(|old| old.path != segment.path) {
+        let epoch_index = &mut self.epochs[position];
+        let first_superseded = epoch_index.segments.partition_point(|s| s.base.last < base.last);
+        for old in epoch_index.segments.drain(first_superseded..).filter(|old| old.path != segment.path) {
             // Ignore errors: a leftover file only contains duplicate records, which readers skip.
             let _ = remove(&old.path);
         }
-        known.segments.push(segment);
+        epoch_index.segments.push(segment);
     }
 
     /// Records the new end position and size of the segment file that was just appended to.
@@ -293,9 +295,9 @@ impl Index {
         through: u64,
         live: Option<Epoch>,
     ) -> Result<()> {
-        let segments = self.epoch(epoch).map_or(&[][..], |known| &known.segments);
-        let spare = segments.len().saturating_sub(usize::from(live == Some(epoch)));
-        let ended = segments[..spare].iter().take_while(|segment| segment.last <= through);
+        let segments = self.epoch(epoch).map_or(&[][..], |epoch_index| &epoch_index.segments);
+        let removable_count = segments.len().saturating_sub(usize::from(live == Some(epoch)));
+        let ended = segments[..removable_count].iter().take_while(|segment| segment.last <= through);
         for path in ended.map(|segment| segment.path.clone()).collect::<Vec<_>>() {
             remove(&path)?;
             self.forget(&path);
@@ -307,9 +309,9 @@ impl Index {
     /// the agent's current run (`live`).
     pub fn oldest_uncompacted(&self, live: Option<Epoch>) -> Option<&Segment> {
         for epoch in self.epochs() {
-            let closed = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
+            let closed_count = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
             if let Some(segment) =
-                epoch.segments[..closed].iter().find(|segment| !segment.base.thinned)
+                epoch.segments[..closed_count].iter().find(|segment| !segment.base.thinned)
             {
                 return Some(segment);
             }
@@ -398,17 +400,20 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
 
 /// Reads a segment's metadata, or returns `None` if nothing in the segment is readable. `until` is
 /// the segment's last sequence number, if known. Passing it avoids a scan of the records.
+///
+/// `header_from_name` is used if the file's own header is damaged or contradicts the file name.
+/// Problems are appended to `warnings`.
 fn read_segment(
     path: &Path,
-    from_name: SegmentHeader,
+    header_from_name: SegmentHeader,
     until: Option<u64>,
     warnings: &mut Vec<String>,
 ) -> Result<Option<(Segment, Totals)>> {
-    let first = from_name.last + 1;
+    let first = header_from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
     let metadata = disk::metadata(path).context(|| format!("stat {}", path.display()))?;
     let base = match scanner.base() {
-        Some(base) if base.epoch == from_name.epoch && base.last == from_name.last => base,
+        Some(base) if base.epoch == header_from_name.epoch && base.last == header_from_name.last => base,
         _ => {
             scanner = Scanner::open(path, first)?;
             if matches!(scanner.item()?, Item::End) {
@@ -419,7 +424,7 @@ fn read_segment(
             }
             warnings.push(format!("{}: first line damaged", path.display()));
             scanner = Scanner::open(path, first)?;
-            from_name
+            header_from_name
         }
     };
     let (last, totals) = match until {

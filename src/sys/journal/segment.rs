@@ -235,7 +235,7 @@ impl Scanner {
     }
 
     /// Advances to the next line, and returns its range of sequence numbers. Skips damaged lines,
-    /// and lines that only repeat earlier records.
+    /// and lines that only repeat earlier records. Returns `None` at the end of the file.
     fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
             match self.reader.read_line() {
@@ -258,6 +258,7 @@ impl Scanner {
                     self.repeated += self.next.saturating_sub(span.first);
                     return Ok(Some(span));
                 }
+                // The header and the filler lines that reserve disk space are not damage.
                 Err(_) if line.starts_with(b"{\"base\":") => {}
                 Err(_) => self.damaged += 1,
             }

@@ -47,6 +47,7 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
         let word = word << (6 * (4 - group.len()));
         out.extend_from_slice(&word.to_be_bytes()[1..group.len()]);
     }
+    // Encoding the result again detects invalid characters, wrong padding and stray trailing bits.
     let mut reencoded = Vec::with_capacity(text.len());
     base64_encode(&out[start..], &mut reencoded);
     let is_canonical = constant_time_eq(&reencoded, text);

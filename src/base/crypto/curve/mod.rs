@@ -94,6 +94,7 @@ impl<const N: usize> Curve<N> {
         is_on_curve.then_some([x, y, field.one])
     }
 
+    /// Multiplies `point` by the big-endian scalar `secret`, in constant time.
     fn multiple(&self, secret: &[u8], point: Point<N>) -> Point<N> {
         let four = (0..2).fold(point, |point, _| self.add(point, point));
         let digits: Vec<u8> = secret.iter().flat_map(|byte| [byte >> 4, byte & 15]).collect();

@@ -24,22 +24,28 @@ const SQRT_MINUS_ONE: Number<4> = FIELD.to_montgomery([
 ]);
 const ZERO: Point<4> = [small(0), FIELD.one, FIELD.one];
 
+/// Returns whether `signature` is a valid signature of `message` for the public key `key`.
+/// Malformed input and keys of small order are rejected.
 pub fn verify(key: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let (r_bytes, s_bytes) = signature.split_at(signature.len().min(32));
+    // The encoding of the base point, whose y-coordinate is 4/5.
     let base = [&[0x58], &[0x66; 31][..]].concat();
     let [Some(base), Some(public), Some([x, y, _])] = [&base, key, r_bytes].map(point) else {
         return false;
     };
     let digest = Hash::Sha512.digest(&[r_bytes, key, message].concat());
+    // Reduce the 512-bit digest modulo the order as `low + high * 2^256`. Converting `high` to
+    // Montgomery form multiplies it by 2^256.
     let low = number(&digest[..32]);
     let high = number(&digest[32..]);
     let scalars =
         [number(s_bytes), ORDER.sum(ORDER.product(low, ORDER.one), ORDER.to_montgomery(high))];
+    // The signature is valid if `R = S * B - k * A` (section 5.1.7).
     let negated_key = [FIELD.difference(small(0), public[0]), public[1], public[2]];
-    let found = double_scalar_multiply([base, negated_key], &digits(scalars), 2, ZERO, add);
+    let expected_r = double_scalar_multiply([base, negated_key], &digits(scalars), 2, ZERO, add);
     // Reject keys of order 1, 2, 4 or 8, for which anyone can forge signatures.
     let is_weak = (0..2).fold(public, |point, _| add(point, point))[0] == small(0);
-    let matches_r = [x, y].map(|a| FIELD.product(a, found[2])) == found[..2];
+    let matches_r = [x, y].map(|a| FIELD.product(a, expected_r[2])) == expected_r[..2];
     s_bytes.len() == 32 && ORDER.is_reduced(scalars[0]) && !is_weak && matches_r
 }
 
@@ -50,8 +56,8 @@ fn point(bytes: &[u8]) -> Option<Point<4>> {
     bytes[31] &= 127;
     let y = FIELD.to_montgomery(number(&bytes));
     let yy = FIELD.product(y, y);
-    let below = FIELD.inverse(FIELD.sum(FIELD.product(D, yy), FIELD.one));
-    let xx = FIELD.product(FIELD.difference(yy, FIELD.one), below);
+    let inverse_denominator = FIELD.inverse(FIELD.sum(FIELD.product(D, yy), FIELD.one));
+    let xx = FIELD.product(FIELD.difference(yy, FIELD.one), inverse_denominator);
     // `xx^((prime + 3) / 8)` is a square root of either `xx` or `-xx`.
     let root = FIELD.power(xx, &[!1, !0, !0, !0 >> 4]);
     let roots = [root, FIELD.product(root, SQRT_MINUS_ONE)];

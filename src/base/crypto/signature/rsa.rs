@@ -15,9 +15,11 @@ pub fn verify(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8])
     let [modulus, exponent] = key.map(strip_leading_zeros);
     let bits = 8 * modulus.len() - modulus.first().map_or(0, |byte| byte.leading_zeros() as usize);
     let is_odd = |number: &[u8]| number.last().is_some_and(|byte| byte % 2 == 1);
-    let is_key = MODULUS_BITS.contains(&bits) && is_odd(modulus) && is_odd(exponent);
-    let is_below = signature.len() == modulus.len() && signature < modulus;
-    if !is_key || !is_below || exponent == [1] || exponent.len() > 8 {
+    let is_valid_key = MODULUS_BITS.contains(&bits) && is_odd(modulus) && is_odd(exponent);
+    let is_in_range = signature.len() == modulus.len() && signature < modulus;
+    // With an exponent of 1, anyone could forge a signature. `power` supports exponents of up to 64
+    // bits.
+    if !is_valid_key || !is_in_range || exponent == [1] || exponent.len() > 8 {
         return false;
     }
     let encoded = match modulus.len() {
@@ -57,16 +59,16 @@ fn pkcs1(digest: &[u8], len: usize) -> Vec<u8> {
 fn is_pss(hash: Hash, digest: &[u8], encoded: &[u8], modulus_bits: usize) -> bool {
     // The encoded message is one bit shorter than the modulus, so it may need one byte less. In
     // that case, split off the unused leading byte.
-    let (above, encoded) = encoded.split_at(usize::from(modulus_bits % 8 == 1));
+    let (leading_byte, encoded) = encoded.split_at(usize::from(modulus_bits % 8 == 1));
     let (masked, rest) = encoded.split_at(encoded.len() - digest.len() - 1);
-    let (seed, end) = rest.split_at(digest.len());
+    let (seed, trailer) = rest.split_at(digest.len());
     let mask = (0u32..).flat_map(|count| hash.digest(&[seed, &count.to_be_bytes()].concat()));
     let mut data: Vec<u8> = masked.iter().zip(mask).map(|(byte, mask)| byte ^ mask).collect();
-    let unused = 8 * encoded.len() + 1 - modulus_bits;
-    data[0] &= 0xff >> unused;
+    let unused_bits = 8 * encoded.len() + 1 - modulus_bits;
+    data[0] &= 0xff >> unused_bits;
     let has_zero_prefix =
-        strip_leading_zeros(above).is_empty() && masked[0].leading_zeros() as usize >= unused;
+        strip_leading_zeros(leading_byte).is_empty() && masked[0].leading_zeros() as usize >= unused_bits;
     let [1, salt @ ..] = strip_leading_zeros(&data) else { return false };
     let expected = hash.digest(&[&[0; 8], digest, salt].concat());
-    has_zero_prefix && salt.len() == digest.len() && end == [0xbc] && expected == seed
+    has_zero_prefix && salt.len() == digest.len() && trailer == [0xbc] && expected == seed
 }

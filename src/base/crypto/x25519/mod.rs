@@ -36,8 +36,8 @@ fn multiply(secret: &[u8; 32], point: Number<4>) -> [u8; 32] {
     let mut z2 = small(0);
     let mut x3 = x1;
     let mut z3 = FIELD.one;
-    for at in (0..255).rev() {
-        let mask = 0u64.wrapping_sub(u64::from(scalar[at / 8] >> (at % 8) & 1));
+    for t in (0..255).rev() {
+        let mask = 0u64.wrapping_sub(u64::from(scalar[t / 8] >> (t % 8) & 1));
         (x2, x3) = (select(mask, x3, x2), select(mask, x2, x3));
         (z2, z3) = (select(mask, z3, z2), select(mask, z2, z3));
         let a = FIELD.sum(x2, z2);

@@ -62,6 +62,9 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a comma-separated sequence between `open` and `close`.
+    ///
+    /// `each` must consume one item. `expected` is the error message for an item that is followed
+    /// by neither a comma nor `close`.
     fn delimited(
         &mut self,
         open: u8,
@@ -150,6 +153,7 @@ impl<'a> Reader<'a> {
         Ok(string)
     }
 
+    /// Reads the escape sequence that starts at the current backslash, and returns its character.
     fn escape(&mut self) -> Result<char> {
         let char = match self.text.as_bytes().get(self.pos + 1) {
             Some(b'u') => return self.unicode(),
@@ -158,7 +162,7 @@ impl<'a> Reader<'a> {
             Some(b'n') => '\n',
             Some(b'r') => '\r',
             Some(b't') => '\t',
-            Some(same @ (b'"' | b'\\' | b'/')) => char::from(*same),
+            Some(literal @ (b'"' | b'\\' | b'/')) => char::from(*literal),
             Some(_) => return Err(self.error("unknown escape in string")),
             None => return Err(self.error("unterminated string")),
         };

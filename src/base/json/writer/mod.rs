@@ -81,13 +81,13 @@ pub(crate) fn expand_exponent(number: &str) -> String {
     };
     let sign = if mantissa.starts_with('-') { "-" } else { "" };
     let digits = mantissa.replace(['-', '.'], "");
-    let places: usize = exponent.trim_start_matches('-').parse().unwrap_or_default();
+    let shift: usize = exponent.trim_start_matches('-').parse().unwrap_or_default();
     if exponent.starts_with('-') {
-        format!("{sign}0.{}{digits}", "0".repeat(places.saturating_sub(1)))
+        format!("{sign}0.{}{digits}", "0".repeat(shift.saturating_sub(1)))
     } else {
         // Pad the digits with zeros. No decimal point is needed: a positive exponent is only used
         // from 1e16 upwards, and an `f64` prints with at most 17 significant digits.
-        format!("{sign}{digits:0<width$}", width = places + 1)
+        format!("{sign}{digits:0<width$}", width = shift + 1)
     }
 }
 

@@ -75,15 +75,15 @@ impl SteadyClock {
     /// `last_saved` is the latest timestamp that the caller has persisted. If the host's clock is
     /// far behind that timestamp, it is assumed not to be set yet, and time continues from
     /// `last_saved`.
-    pub fn new(at: Reading, last_saved: Wall) -> SteadyClock {
+    pub fn new(reading: Reading, last_saved: Wall) -> SteadyClock {
         let earliest = last_saved.max(NEVER_SET);
-        let is_unset = at.wall.after(BEHIND_MAX) < earliest;
-        let wall = if is_unset { at.wall.max(last_saved) } else { at.wall };
+        let is_unset = reading.wall.after(BEHIND_MAX) < earliest;
+        let wall = if is_unset { reading.wall.max(last_saved) } else { reading.wall };
         SteadyClock {
-            zero_ms: Reading { wall, ..at }.zero_ms(),
+            zero_ms: Reading { wall, ..reading }.zero_ms(),
             unset_until: is_unset.then_some(earliest),
             pending_step: None,
-            slept_ms: at.slept_ms,
+            slept_ms: reading.slept_ms,
             latest: Wall(0),
         }
     }
@@ -107,15 +107,15 @@ impl SteadyClock {
     ///
     /// Returns a `ClockChange` if this clock has just diverged from the host's clock or rejoined
     /// it.
-    pub fn update(&mut self, at: Reading) -> Option<ClockChange> {
-        let slept_ms = at.slept_ms.saturating_sub(self.slept_ms);
+    pub fn update(&mut self, reading: Reading) -> Option<ClockChange> {
+        let slept_ms = reading.slept_ms.saturating_sub(self.slept_ms);
         if slept_ms >= SLEPT_MS_MIN {
             // Account for the time spent suspended, which the monotonic clock did not count.
-            self.slept_ms = at.slept_ms;
+            self.slept_ms = reading.slept_ms;
             self.zero_ms = self.zero_ms.saturating_add(signed(slept_ms));
         }
-        let zero_ms = at.zero_ms();
-        let was_just_set = self.unset_until.is_some_and(|until| at.wall >= until);
+        let zero_ms = reading.zero_ms();
+        let was_just_set = self.unset_until.is_some_and(|until| reading.wall >= until);
         if was_just_set {
             self.unset_until = None;
         }
@@ -124,19 +124,21 @@ impl SteadyClock {
             self.zero_ms = zero_ms;
             return self.pending_step.take().map(|_| ClockChange::Back);
         }
-        let since = match self.pending_step {
+        // A further jump restarts the settling period.
+        let stable_since = match self.pending_step {
             Some((pending_ms, since)) if pending_ms.abs_diff(zero_ms) <= JUMP_MS => since,
-            _ => at.mono,
+            _ => reading.mono,
         };
-        let has_held = at.mono.since(since) >= STEP_SETTLE_TIME && at.wall >= NEVER_SET;
-        if was_just_set || has_held {
+        let has_settled = reading.mono.since(stable_since) >= STEP_SETTLE_TIME && reading.wall >= NEVER_SET;
+        if was_just_set || has_settled {
             self.zero_ms = zero_ms;
             self.pending_step = None;
+            // Forget the latest returned time, so that `now` can follow a step backwards.
             self.latest = Wall(0);
             return Some(ClockChange::Set(step_ms));
         }
         let already_reported = self.pending_step.is_some();
-        self.pending_step = Some((zero_ms, since));
+        self.pending_step = Some((zero_ms, stable_since));
         if already_reported { None } else { Some(ClockChange::Jumped(step_ms)) }
     }
 }

@@ -96,10 +96,13 @@ mod system {
         SocketAddr::from_abstract_name(name)
     }
 
+    /// Locks `dir` by binding its abstract socket and its `lock` socket; either one is enough.
+    /// Waits up to `BIND_TIMEOUT` if the abstract socket is taken. Fails with `AddrInUse` if
+    /// another process holds the lock.
     pub fn acquire(dir: &Path) -> io::Result<DirLock> {
         let address = abstract_address(dir)?;
         let deadline = clock::mono().after(BIND_TIMEOUT);
-        let name = loop {
+        let abstract_socket = loop {
             let bound = UnixListener::bind_addr(&address);
             if has_listener(dir) {
                 return Err(io::ErrorKind::AddrInUse.into());
@@ -111,7 +114,7 @@ mod system {
                 bound => break bound,
             }
         };
-        match (name, bind(&dir.join(LOCK))) {
+        match (abstract_socket, bind(&dir.join(LOCK))) {
             (Err(error), Err(_)) => Err(error),
             (name, socket) => Ok(DirLock { name: name.ok(), socket: socket.ok() }),
         }

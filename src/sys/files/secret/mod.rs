@@ -84,23 +84,23 @@ fn read_keys_or_empty(path: &Path) -> Result<Vec<Key>> {
 /// Reads a file of at most `max` bytes that only its owner may access. `kind` describes the file in
 /// error messages.
 pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
-    let shown = path.display();
-    let operation = || format!("read {kind} {shown}");
+    let shown_path = path.display();
+    let describe_read = || format!("read {kind} {shown_path}");
     // Check the type first, because opening a FIFO would block.
-    if !std::fs::metadata(path).context(operation)?.is_file() {
-        return Err(Error::new(format!("{kind} {shown}: not a file")));
+    if !std::fs::metadata(path).context(describe_read)?.is_file() {
+        return Err(Error::new(format!("{kind} {shown_path}: not a file")));
     }
-    let file = File::open(path).context(operation)?;
-    if let Some(mode) = open_to_others(path, &file.metadata().context(operation)?) {
+    let file = File::open(path).context(describe_read)?;
+    if let Some(mode) = open_to_others(path, &file.metadata().context(describe_read)?) {
         return Err(Error::new(format!(
-            "{kind} {shown}: others may read it (mode {mode:o}): chmod 600 {shown}"
+            "{kind} {shown_path}: others may read it (mode {mode:o}): chmod 600 {shown_path}"
         )));
     }
     let mut bytes = Vec::new();
     let limit = max as u64;
-    file.take(limit + 1).read_to_end(&mut bytes).context(operation)?;
+    file.take(limit + 1).read_to_end(&mut bytes).context(describe_read)?;
     if bytes.len() > max {
-        Err(Error::new(format!("{kind} {shown}: larger than {}", format_size(limit))))
+        Err(Error::new(format!("{kind} {shown_path}: larger than {}", format_size(limit))))
     } else {
         Ok(bytes)
     }
@@ -150,6 +150,7 @@ impl KeyHolder {
     /// agent.
     fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
         let shown = path.display();
+        // A key that names no agent is a master key.
         match (self, keys.first().map(|key| key.agent.as_ref())) {
             (KeyHolder::Agent, Some(None)) => Err(Error::new(format!(
                 "key file {shown}: a master key, which never leaves its manager; create the agent's own key with tcpmon-manager keygen --agent NAME"
@@ -211,9 +212,9 @@ impl KeyFile {
             }
             Err(error) => Some(format!("{error}; the old keys remain valid")),
         };
-        let line = if problem == state.problem { None } else { problem.clone() };
+        let new_problem = if problem == state.problem { None } else { problem.clone() };
         state.problem = problem;
-        (state.keys.clone(), line)
+        (state.keys.clone(), new_problem)
     }
 }
 

@@ -92,13 +92,16 @@ fn zone_from_setting(setting: &str) -> Option<Zone> {
     ZoneLoader::default().load(setting).ok().or_else(|| Zone::from_posix_rule(setting))
 }
 
+/// Determines the system's zone from the target of the `/etc/localtime` symlink, or else from a
+/// file that names the zone, or else from the rule at the end of `/etc/localtime`. A Unix system
+/// with none of these is in UTC.
 fn system_zone() -> Option<Zone> {
     let localtime = Path::new(LOCALTIME_FILE);
     if let Some(zone) = zone_from_link(localtime) {
         return Some(zone);
     }
 
-    let content = read_bounded(localtime, ZONE_BYTES_MAX).ok();
+    let localtime_bytes = read_bounded(localtime, ZONE_BYTES_MAX).ok();
     for file in NAME_FILES {
         let Ok(setting) = read_bounded(file.as_ref(), ZONE_BYTES_MAX) else { continue };
         let Some(zone) = zone_from_setting(String::from_utf8_lossy(&setting).trim()) else {
@@ -106,15 +109,15 @@ fn system_zone() -> Option<Zone> {
         };
         // The zone name in this file can be out of date, so use it only if its rules match those in
         // the system's `localtime` file, or if that file is unreadable.
-        let is_current = content
+        let is_current = localtime_bytes
             .as_ref()
-            .is_none_or(|content| Zone::from_tzif(zone.name(), content).as_ref() == Some(&zone));
+            .is_none_or(|bytes| Zone::from_tzif(zone.name(), bytes).as_ref() == Some(&zone));
         if is_current {
             return Some(zone);
         }
     }
 
-    if content.is_none() && cfg!(unix) {
+    if localtime_bytes.is_none() && cfg!(unix) {
         return Some(Zone::default());
     }
     zone_from_footer(localtime)

@@ -69,16 +69,19 @@ pub fn shrink(path: &Path, text: &str) -> Result<()> {
     }
 }
 
+/// Reads a segment and returns its compacted text, however little that saves. Corrupt or missing
+/// records become gap records. `in_flight` and `singles` are as in `compact`.
 fn summarised(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Result<String> {
     let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
     let mut compactor =
         Compactor::new(&SegmentHeader { thinned: true, ..segment.base }, in_flight, singles);
     loop {
         match scanner.item()? {
-            Item::Line(span, line) => compactor.take(span, line),
+            Item::Line(span, line) => compactor.add_line(span, line),
             Item::Hole(span) => {
+                // The times of the lost records are unknown, so the gap gets the time 0.
                 let gap = gap_line(span, Wall(0), GapReason::Damaged);
-                compactor.take(span, gap.trim_end().as_bytes());
+                compactor.add_line(span, gap.trim_end().as_bytes());
             }
             Item::End => break,
         }
@@ -93,7 +96,7 @@ pub fn summary(base: &SegmentHeader, lines: &[u8], in_flight: &[InFlight]) -> St
     let mut compactor = Compactor::new(base, in_flight, 0);
     for line in lines.split(|byte| *byte == b'\n') {
         if let Ok(span) = record::span(line) {
-            compactor.take(span, line);
+            compactor.add_line(span, line);
         }
     }
     compactor.flush();
@@ -143,12 +146,16 @@ impl<'u> Compactor<'u> {
         }
     }
 
-    fn take(&mut self, span: SeqSpan, line: &[u8]) {
-        if self.in_flight.iter().any(|part| part.begins_or_ends_after(self.before)) {
+    /// Adds the next record line, which covers the sequence numbers in `span`. A plain result is
+    /// collected for a summary, and any other line is preserved verbatim.
+    fn add_line(&mut self, span: SeqSpan, line: &[u8]) {
+        // No summary may cross the boundary of an unacknowledged range, so that a manager has
+        // either all or none of its records.
+        if self.in_flight.iter().any(|range| range.begins_or_ends_after(self.before)) {
             self.flush();
         }
         self.before = span.seq;
-        let is_in_flight = self.in_flight.iter().any(|part| part.contains(span.seq));
+        let is_in_flight = self.in_flight.iter().any(|range| range.contains(span.seq));
         match Record::parse(line).map(|record| record.body) {
             Ok(Body::Result(sample)) => {
                 // Don't summarise the first ping or DNS reply after a failure. The manager needs to
@@ -157,7 +164,7 @@ impl<'u> Compactor<'u> {
                     sample.lost_datagrams().is_some() && self.failing.contains(&sample.target);
                 self.track_failure(&sample);
                 if is_plain(&sample) && !reveals_loss && !is_in_flight {
-                    self.plain(span.seq, &sample);
+                    self.add_plain_result(span.seq, &sample);
                     return;
                 }
             }
@@ -192,7 +199,10 @@ impl<'u> Compactor<'u> {
         }
     }
 
-    fn plain(&mut self, seq: u64, sample: &Sample) {
+    /// Adds a plain result to its target's current series. Flushes the time window first if the
+    /// result lies outside it, and starts a new series if the current one is full or probing had
+    /// paused.
+    fn add_plain_result(&mut self, seq: u64, sample: &Sample) {
         let is_in_window =
             sample.at >= self.window.from && sample.at < self.window.from.after(SUMMARY_SPAN_MAX);
         if !is_in_window && !self.window.rows.is_empty() {
@@ -224,13 +234,13 @@ impl<'u> Compactor<'u> {
     /// window.
     fn flush(&mut self) {
         let window = std::mem::take(&mut self.window);
-        let sums = window.rows.into_iter().map(|(target, mut results)| {
+        let summaries = window.rows.into_iter().map(|(target, mut results)| {
             // Sort by time, because the wall clock may have been set back slightly between results.
             results.sort_by_key(|result| result.0);
             TargetSummary::from_results(target, &results)
         });
-        let sums: Vec<TargetSummary> = sums.collect();
-        let mut batches = batches(&sums).into_iter();
+        let summaries: Vec<TargetSummary> = summaries.collect();
+        let mut batches = batches(&summaries).into_iter();
         for piece in &window.kept {
             match piece {
                 Piece::Line(line) => {
@@ -243,9 +253,9 @@ impl<'u> Compactor<'u> {
                     // sequence number of one of the results that it replaces. There are always
                     // enough numbers, because there are never more batches than results.
                     while batches.len() > 1 && span.first < span.seq {
-                        let one = SeqSpan { first: span.first, seq: span.first };
+                        let single_seq = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;
-                        self.summary(one, window.from, batches.next());
+                        self.summary(single_seq, window.from, batches.next());
                     }
                     self.summary(span, window.from, batches.next());
                 }
@@ -268,10 +278,10 @@ fn is_plain(sample: &Sample) -> bool {
 fn batches(mut rest: &[TargetSummary]) -> Vec<&[TargetSummary]> {
     let mut batches = Vec::new();
     while !rest.is_empty() {
-        let mut results = 0;
-        let fits = rest.iter().take(SUMMARY_TARGETS_MAX).take_while(|sums| {
-            results += sums.count;
-            results <= SUMMARY_RESULTS_MAX
+        let mut result_count = 0;
+        let fits = rest.iter().take(SUMMARY_TARGETS_MAX).take_while(|summary| {
+            result_count += summary.count;
+            result_count <= SUMMARY_RESULTS_MAX
         });
         let (batch, more) = rest.split_at(fits.count());
         batches.push(batch);
