@@ -76,6 +76,7 @@ impl ConnectionLimiter {
     }
 
     /// Acquires a slot for a new connection, or returns `None` if none becomes available in time.
+    /// If all slots are in use, an idle connection may be closed to free one.
     ///
     /// This blocks instead of refusing immediately, because otherwise the peer that retries most
     /// often would get every slot.

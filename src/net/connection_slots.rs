@@ -101,6 +101,8 @@ impl Slots {
 
     /// Acquires a slot. If `is_reserved` is set, it comes from the pool for trusted addresses.
     /// Otherwise, it comes from the pool that is open to all.
+    ///
+    /// If the pool is full, evicts an idle connection, or returns `None` if none may be evicted.
     fn acquire_from_pool(
         &mut self,
         is_reserved: bool,

@@ -44,9 +44,9 @@ const ERROR_PREFIX: &str = "error: ";
 pub fn serve(
     dir: &Path,
     thread_count: usize,
-    answer: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
+    handler: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
 ) -> Result<()> {
-    serve_on(system::listen(&dir.join(CONTROL_SOCKET))?, thread_count, answer)
+    serve_on(system::listen(&dir.join(CONTROL_SOCKET))?, thread_count, handler)
 }
 
 /// Sends a request to the program that is running in a directory, and returns its response, or
@@ -72,17 +72,17 @@ fn ask(dir: &Path, request: &[u8], read_timeout: Duration) -> Result<Option<Vec<
 fn serve_on(
     (accept, token): (impl Fn() -> io::Result<TcpStream> + Send + Sync + 'static, String),
     thread_count: usize,
-    answer: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
+    handler: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
 ) -> Result<()> {
-    let shared = Arc::new((accept, token, answer));
+    let shared = Arc::new((accept, token, handler));
     for _ in 0..thread_count {
         let shared = Arc::clone(&shared);
         threads::start("control", STACK_BYTES, move || {
-            let (accept, token, answer) = &*shared;
+            let (accept, token, handler) = &*shared;
             loop {
                 match accept() {
                     // Ignore errors, which only mean that the client has disconnected.
-                    Ok(stream) => drop(handle_connection(stream, token, answer)),
+                    Ok(stream) => drop(handle_connection(stream, token, handler)),
                     Err(_) => clock::sleep(ACCEPT_RETRY_DELAY),
                 }
             }
@@ -95,7 +95,7 @@ fn serve_on(
 fn handle_connection(
     mut stream: TcpStream,
     token: &str,
-    answer: &impl Fn(&str) -> Result<String>,
+    handler: &impl Fn(&str) -> Result<String>,
 ) -> io::Result<()> {
     let mut reader = LineReader::new(&mut stream, REQUEST_BYTES_MAX);
     let Ok(LineEnd::Complete) = reader.read_line() else {
@@ -106,31 +106,34 @@ fn handle_connection(
     if !constant_time_eq(presented.as_bytes(), token.as_bytes()) {
         return Ok(());
     }
-    let reply = match answer(request) {
+    let reply = match handler(request) {
         Ok(text) => json::quote(&text),
         Err(error) => format!("{ERROR_PREFIX}{error}"),
     };
     stream.write_all(format!("{reply}\n").as_bytes())
 }
 
+/// Sends `request` and returns the response, or `None` if no program is listening. `connected` is
+/// the result of connecting to `path`: the stream and the token that must precede the request. An
+/// error response is returned as an error.
 fn exchange(
     path: &Path,
     connected: io::Result<Option<(TcpStream, String)>>,
     request: &str,
 ) -> Result<Option<String>> {
-    let operation = || format!("connect to {}", path.display());
-    let Some((mut stream, token)) = connected.context(operation)? else {
+    let error_context = || format!("connect to {}", path.display());
+    let Some((mut stream, token)) = connected.context(error_context)? else {
         return Ok(None);
     };
-    stream.write_all(format!("{token}{request}\n").as_bytes()).context(operation)?;
+    stream.write_all(format!("{token}{request}\n").as_bytes()).context(error_context)?;
     let mut reader = LineReader::new(stream, RESPONSE_BYTES_MAX);
-    if reader.read_line().context(operation)? != LineEnd::Complete {
-        return Err(Error::new(format!("{}: no answer", operation())));
+    if reader.read_line().context(error_context)? != LineEnd::Complete {
+        return Err(Error::new(format!("{}: no answer", error_context())));
     }
     if let Some(error) = String::from_utf8_lossy(reader.line()).strip_prefix(ERROR_PREFIX) {
         return Err(Error::new(error));
     }
-    let text = json::parse(reader.line()).context(operation)?;
+    let text = json::parse(reader.line()).context(error_context)?;
     String::read(&text).map(Some).map_err(Error::new)
 }
 
@@ -151,8 +154,11 @@ mod socket {
     use super::*;
     use crate::sys::files::TempDir;
 
+    /// Binds a Unix domain socket at `path`, replacing any existing file. If that fails, binds it
+    /// in a temporary directory and writes its location to `path`. Returns a function that accepts
+    /// a connection, and an empty token, because file permissions control access.
     pub fn listen(path: &Path) -> Result<(impl Fn() -> io::Result<TcpStream> + use<>, String)> {
-        let operation = || format!("listen on {}", path.display());
+        let error_context = || format!("listen on {}", path.display());
         files::remove(path)?;
         let mut bound = UnixListener::bind(path);
         let mut socket_path = path.to_path_buf();
@@ -165,8 +171,8 @@ mod socket {
             bound = UnixListener::bind(&socket_path);
             files::replace(path, socket_path.as_os_str().as_encoded_bytes())?;
         }
-        let listener = bound.context(operation)?;
-        fs::set_permissions(&socket_path, Permissions::from_mode(0o600)).context(operation)?;
+        let listener = bound.context(error_context)?;
+        fs::set_permissions(&socket_path, Permissions::from_mode(0o600)).context(error_context)?;
 
         let accept = move || {
             // Move the directory and its lock into the closure, so that they live as long as the
@@ -180,8 +186,8 @@ mod socket {
     }
 
     pub fn connect(path: &Path, read_timeout: Duration) -> io::Result<Option<(TcpStream, String)>> {
-        let connected = fs::symlink_metadata(path).and_then(|found| {
-            let socket_path = if found.is_file() { read_socket_path(path)? } else { path.into() };
+        let connected = fs::symlink_metadata(path).and_then(|metadata| {
+            let socket_path = if metadata.is_file() { read_socket_path(path)? } else { path.into() };
             with_timeouts(OwnedFd::from(UnixStream::connect(socket_path)?).into(), read_timeout)
         });
         match connected {
@@ -219,9 +225,9 @@ mod loopback {
     const FILE_BYTES_MAX: usize = 256;
 
     pub fn listen(path: &Path) -> Result<(impl Fn() -> io::Result<TcpStream> + use<>, String)> {
-        let operation = || format!("listen for {}", path.display());
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context(operation)?;
-        let port = listener.local_addr().context(operation)?.port();
+        let error_context = || format!("listen for {}", path.display());
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context(error_context)?;
+        let port = listener.local_addr().context(error_context)?.port();
         let token = hex::encode(&files::random_secret()?);
         files::replace(path, format!("{port} {token}\n").as_bytes())?;
         let accept =
@@ -229,6 +235,8 @@ mod loopback {
         Ok((accept, format!("{token} ")))
     }
 
+    /// Connects to the loopback port that the file at `path` names. Returns the stream and the
+    /// token that must precede a request, or `None` if no program is listening.
     pub fn connect(path: &Path, read_timeout: Duration) -> io::Result<Option<(TcpStream, String)>> {
         if !files::exists(path) {
             return Ok(None);

@@ -46,6 +46,9 @@ impl Cache {
 }
 
 /// Returns the best path from a server's certificate to a CA that this host trusts.
+///
+/// The result is cached until the CA files change. Its trust is `NoAuthorities` if the trust store
+/// is missing or unreadable.
 pub fn best_path(chain: &Chain<'_>) -> CertPath {
     let digest = sha256(&chain.bytes().flat_map(sha256).collect::<Vec<_>>());
     let sources = trust_store_paths();

@@ -111,6 +111,8 @@ struct Delivery<'a> {
 }
 
 impl Delivery<'_> {
+    /// Delivers the message by the method that the rule specifies. Only e-mail produces a non-empty
+    /// receipt.
     fn run(&self, attempt: &Attempt) -> Result<Receipt, DeliveryError> {
         let message = &attempt.message;
         match &self.rule.way {
@@ -154,6 +156,8 @@ impl Delivery<'_> {
         Ok(endpoint)
     }
 
+    /// Posts `message` to a webhook, through the rule's proxy if it has one. A message that is
+    /// rejected as too large is split or shortened, if `format` allows that.
     fn post(
         &self,
         endpoint: Endpoint<HttpUrl>,
@@ -177,6 +181,8 @@ impl Delivery<'_> {
         }
     }
 
+    /// Sends the message by e-mail to the recipients that `attempt` includes, shortening it if the
+    /// server rejects it as too large. The password file, if any, is read on every call.
     fn send_mail(&self, mail: &MailSettings, attempt: &Attempt) -> Result<Receipt, DeliveryError> {
         let (url, mut login) = mail.resolve(self.environment).map_err(Error::new)?;
         if let (Some(login), Some(file)) = (&mut login, &mail.password_file) {

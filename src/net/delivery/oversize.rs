@@ -36,7 +36,8 @@ pub(super) fn send_split(
     let events = first.events.split_off(message.events.len() / 2);
     let second = Notification { events, ..first.clone() };
     match send_split(&first, send) {
-        Err(failed) if matches!(failed.retry, Retry::After(_) | Retry::Hourly) => Err(failed),
+        // The whole message will be retried later, so don't send the second half now.
+        Err(error) if matches!(error.retry, Retry::After(_) | Retry::Hourly) => Err(error),
         // Send the second half even if the first was rejected, so that one bad event can't block
         // the rest.
         first_outcome => send_split(&second, send).and(first_outcome),

@@ -22,6 +22,9 @@ pub struct Webhook {
 impl Webhook {
     /// Builds the HTTP requests for `message`, and calls `send` for each one. The callback is
     /// responsible for using a proxy if necessary.
+    ///
+    /// If the receiver rejects the content of a request, the remaining requests are still sent and
+    /// the last rejection is returned. Any other error is returned immediately.
     pub(crate) fn post(
         &self,
         message: &Notification,
@@ -39,10 +42,10 @@ impl Webhook {
                 headers.retain(|(name, _)| !name.eq_ignore_ascii_case(&custom.name));
                 headers.push((&custom.name, custom.value.expose()));
             }
-            let transaction = matrix_transaction(&request.url, message);
+            let matrix_url = matrix_transaction(&request.url, message);
             let post = Post {
-                method: if transaction.is_some() { "PUT" } else { "POST" },
-                url: transaction.as_ref().unwrap_or(&request.url),
+                method: if matrix_url.is_some() { "PUT" } else { "POST" },
+                url: matrix_url.as_ref().unwrap_or(&request.url),
                 headers: &headers,
                 body: request.body.as_bytes(),
                 timeout: self.timeout,
@@ -50,8 +53,8 @@ impl Webhook {
             };
             match send(post) {
                 // Continue after a rejected event, so that it doesn't block the remaining ones.
-                Err(failed) if matches!(failed.retry, Retry::Shorter | Retry::SkipMessage) => {
-                    outcome = Err(failed);
+                Err(error) if matches!(error.retry, Retry::Shorter | Retry::SkipMessage) => {
+                    outcome = Err(error);
                 }
                 other => other?,
             }

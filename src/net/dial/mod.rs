@@ -131,10 +131,10 @@ pub(crate) struct FilteredAddresses {
 }
 
 /// Resolves `address` to IP addresses of `family`, waiting no later than `deadline`. Splits the
-/// addresses into those that `reach` allows and those that it forbids.
+/// addresses into those that `filter` allows and those that it forbids.
 pub(crate) fn resolve_allowed(
     resolver: &Resolver,
-    reach: &AddressFilter,
+    filter: &AddressFilter,
     address: &HostPort,
     family: Family,
     deadline: Mono,
@@ -145,74 +145,75 @@ pub(crate) fn resolve_allowed(
         let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
         return Err(Failure { why: FailureKind::Dns, text });
     }
-    let refusals = addrs.iter().filter_map(|addr| reach.denial_reason(addr.ip())).collect();
-    addrs.retain(|addr| reach.denial_reason(addr.ip()).is_none());
+    let refusals = addrs.iter().filter_map(|addr| filter.denial_reason(addr.ip())).collect();
+    addrs.retain(|addr| filter.denial_reason(addr.ip()).is_none());
     Ok(FilteredAddresses { allowed: addrs, refusals })
 }
 
 /// Connects to `address` before `deadline`.
 ///
 /// If all addresses fail before the deadline, they are tried again, up to `retries` times.
-/// Addresses of another family are skipped. Addresses that the filter `reach` forbids are skipped
-/// too, and are listed in any error message. If several addresses accept, the extra connections are
-/// passed to `close_surplus`.
+/// Addresses of another family are skipped. Addresses that `filter` forbids are skipped too, and
+/// are listed in any error message. If several addresses accept, the extra connections are passed
+/// to `close_surplus`.
 pub fn dial(
     resolver: &Resolver,
-    reach: &AddressFilter,
+    filter: &AddressFilter,
     (address, family): (&HostPort, Family),
     deadline: Mono,
     retries: u32,
     close_surplus: CloseSurplus,
 ) -> DialResult {
     let start = clock::mono();
-    let resolved = resolve_allowed(resolver, reach, address, family, deadline);
+    let resolved = resolve_allowed(resolver, filter, address, family, deadline);
     let FilteredAddresses { allowed: addrs, refusals } = match resolved {
         Ok(addresses) => addresses,
         Err(Failure { why, text }) => return DialResult::failed(why, text),
     };
 
-    let mut dialled = DialResult::failed(FailureKind::Local, String::new());
+    // The outcome is a placeholder that is always replaced below.
+    let mut progress = DialResult::failed(FailureKind::Local, String::new());
     if address.literal().is_none() {
-        dialled.dns = Some(clock::mono().since(start));
+        progress.dns = Some(clock::mono().since(start));
     }
 
     if addrs.is_empty() {
         let text = format!("connect to {address}: {}", refusals.join(", "));
-        dialled.outcome = Err(Failure { why: FailureKind::Local, text });
-        return dialled;
+        progress.outcome = Err(Failure { why: FailureKind::Local, text });
+        return progress;
     }
 
     for round in 0..=retries {
         if round > 0 {
             let Some(paused) = pause_before_retry(deadline) else { break };
-            dialled.paused += paused;
+            progress.paused += paused;
         }
-        let Some(attempt) = try_addresses(&mut dialled, &addrs, deadline, close_surplus) else {
+        let Some(attempt) = try_addresses(&mut progress, &addrs, deadline, close_surplus) else {
             break;
         };
         let addr = attempt.addr;
-        dialled.record_attempt(attempt, address, deadline, deadline.since(start));
-        if dialled.outcome.is_ok() {
+        progress.record_attempt(attempt, address, deadline, deadline.since(start));
+        if progress.outcome.is_ok() {
             if addrs.len() > 1 {
                 resolver.prefer_address(address, addr);
             }
-            return dialled;
+            return progress;
         }
     }
 
-    if dialled.addr.is_none() {
+    if progress.addr.is_none() {
         // If name resolution left no time to connect, report a failure on the agent's side
         // (`Local`), because a slow name server is not the target's fault.
-        let why = if dialled.dns.is_some() { FailureKind::Local } else { FailureKind::Timeout };
+        let why = if progress.dns.is_some() { FailureKind::Local } else { FailureKind::Timeout };
         let text = format!("connect to {address}: no time left after name resolution");
-        dialled.outcome = Err(Failure { why, text });
+        progress.outcome = Err(Failure { why, text });
     }
-    if let Err(failure) = &mut dialled.outcome {
+    if let Err(failure) = &mut progress.outcome {
         if !refusals.is_empty() {
             failure.text.push_str(&format!("; skipped: {}", refusals.join(", ")));
         }
     }
-    dialled
+    progress
 }
 
 /// Connects to any address of a host, without retrying or filtering the addresses. If several
@@ -221,10 +222,10 @@ pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> Dia
     dial(resolver, &AddressFilter::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
 }
 
-/// Tries each address once and updates the counters in `dialled`. Returns the successful attempt, or
-/// else the failure to report. Returns `None` if the deadline has already passed.
+/// Tries each address once and updates the counters in `progress`. Returns the successful attempt,
+/// or else the failure to report. Returns `None` if the deadline has already passed.
 fn try_addresses(
-    dialled: &mut DialResult,
+    progress: &mut DialResult,
     addrs: &[SocketAddr],
     deadline: Mono,
     close_surplus: CloseSurplus,
@@ -236,17 +237,17 @@ fn try_addresses(
     }
 
     if let [addr] = addrs {
-        dialled.tries += 1;
+        progress.tries += 1;
         let result = connect(addr, remaining);
         return Some(Attempt { addr: *addr, took: clock::mono().since(start), result });
     }
 
     let outcome = happy_eyeballs::race(addrs, deadline, connect, close_surplus);
-    dialled.tries += outcome.tries;
-    dialled.slow = None;
+    progress.tries += outcome.tries;
+    progress.slow = None;
     if let Some((addr, delay)) = outcome.slow {
-        dialled.slow = Some(addr);
-        dialled.paused += delay;
+        progress.slow = Some(addr);
+        progress.paused += delay;
     }
     Some(outcome.attempt)
 }

@@ -64,6 +64,8 @@ impl Query {
     /// Returns `None` if a label is empty, or if a label or the whole name is too long.
     pub(crate) fn new(id: u16, name: &str, record_type: RecordType) -> Option<Query> {
         let mut bytes = Vec::new();
+        // The header ends with four counts: one question, and no answer, authority or additional
+        // records.
         for field in [id, FLAG_RECURSION_DESIRED, 1, 0, 0, 0] {
             bytes.extend(field.to_be_bytes());
         }
@@ -94,6 +96,7 @@ impl Query {
     pub(crate) fn parse_reply(&self, message: &[u8]) -> Option<Reply> {
         let (header, body) = message.split_at_checked(HEADER_BYTES)?;
         let flags = read_u16(header, 2);
+        // The ID must match, and the flags must mark a reply to a standard query (opcode 0).
         if header[..2] != self.bytes[..2] || flags & (FLAG_REPLY | OPCODE_MASK) != FLAG_REPLY {
             return None;
         }
@@ -101,7 +104,8 @@ impl Query {
         let code = ResponseCode(flags & RESPONSE_CODE_MASK);
         let is_error = code != ResponseCode::NOERROR && code != ResponseCode::NXDOMAIN;
         let is_truncated = flags & FLAG_TRUNCATED != 0;
-        let matches_question = match read_u16(header, 4) {
+        let question_count = read_u16(header, 4);
+        let matches_question = match question_count {
             // Allow the question section to be missing if the reply is an error or is truncated,
             // because some servers omit it in those cases.
             0 => is_error || is_truncated,

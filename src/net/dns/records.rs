@@ -23,7 +23,8 @@ pub(super) struct Record {
     data: String,
 }
 
-/// Returns the data of the records that answer a question for `name`, following any aliases.
+/// Returns the data of the records that answer a question for `name`, following any aliases. The
+/// result is empty if the chain of aliases loops or is too long.
 pub(super) fn answers_for(name: &str, record_type: RecordType, records: &[Record]) -> Vec<String> {
     let mut owner = name;
     for _ in 0..=ALIASES_MAX {

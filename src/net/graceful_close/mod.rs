@@ -148,11 +148,12 @@ impl GracefulClose {
         self.is_greeted = true;
     }
 
-    /// Records bytes sent to the server.
+    /// Records bytes sent to the server, which may identify the protocol or show that the session
+    /// has already been ended.
     pub fn record_sent(&mut self, bytes: &[u8]) {
         self.has_sent = true;
         match &mut self.protocol {
-            Protocol::Lines(lines) if !contains_ignoring_case(bytes, lines.verb) => {
+            Protocol::Lines(line_protocol) if !contains_ignoring_case(bytes, line_protocol.verb) => {
                 self.received.clear();
             }
             Protocol::MySql(server) => server.record_sent(),
@@ -207,11 +208,12 @@ impl GracefulClose {
             Protocol::MySql(server) => match server.answer() {
                 MySqlAnswer::Wait => return CloseStep::Receive,
                 MySqlAnswer::Continue(packet) => return CloseStep::Send(packet),
+                // Command 1 is `COM_QUIT`. Each command restarts the sequence numbers at 0.
                 MySqlAnswer::Quit => Some(mysql_packet(0, &[1])),
                 MySqlAnswer::Close => None,
             },
             Protocol::Lines(_) if !is_complete_reply(&self.received) => return CloseStep::Receive,
-            Protocol::Lines(lines) => Some(lines.goodbye.into()),
+            Protocol::Lines(line_protocol) => Some(line_protocol.goodbye.into()),
             // Don't send Terminate before authentication has succeeded. PostgreSQL would log that
             // as an error, whereas it logs nothing if the client just disconnects.
             Protocol::Postgres if !self.received.starts_with(POSTGRES_AUTHENTICATED) => None,
@@ -233,10 +235,10 @@ fn contains_ignoring_case(bytes: &[u8], text: &[u8]) -> bool {
 /// Identifies a protocol from the first bytes that the server sent.
 fn protocol_of(received: &[u8]) -> Protocol {
     let mut may_become_greeting = false;
-    for lines in &LINE_PROTOCOLS {
-        for greeting in lines.greetings {
+    for line_protocol in &LINE_PROTOCOLS {
+        for greeting in line_protocol.greetings {
             if received.starts_with(greeting.as_bytes()) {
-                return Protocol::Lines(lines);
+                return Protocol::Lines(line_protocol);
             }
             may_become_greeting |= greeting.as_bytes().starts_with(received);
         }
@@ -249,6 +251,7 @@ fn protocol_of(received: &[u8]) -> Protocol {
             server.record_received(received);
             Protocol::MySql(server)
         }
+        // Five bytes are enough to rule out a MySQL greeting.
         [_, _, _, _, _, ..] if !may_become_greeting => Protocol::Banner,
         _ => Protocol::Undecided,
     }
@@ -339,20 +342,22 @@ impl MySql {
         self.greeting.get(capabilities_at + 1).is_some_and(|high| high & 0x08 != 0)
     }
 
+    /// Decides how to respond to the server's latest packet in order to finish the login.
     fn answer(&self) -> MySqlAnswer {
-        let [_, _, _, number, kind] = self.packet_start[..] else {
+        let [_, _, _, sequence_id, kind] = self.packet_start[..] else {
             return MySqlAnswer::Wait;
         };
-        let number = number.wrapping_add(1);
+        let sequence_id = sequence_id.wrapping_add(1);
         match kind {
             _ if self.packets_sent >= ANSWERS_MAX => MySqlAnswer::Close,
             // Answer the server's greeting (protocol version 10) by logging in with an empty user
             // name. fail2ban ignores failed logins without a user name, so this doesn't get the
             // agent banned.
-            10 => MySqlAnswer::Continue(mysql_packet(number, &mysql_login("", false))),
+            10 => MySqlAnswer::Continue(mysql_packet(sequence_id, &mysql_login("", false))),
             // The server asks for another authentication method or for more data. Reply with an
             // empty packet.
-            0xfe | 1 => MySqlAnswer::Continue(mysql_packet(number, &[])),
+            0xfe | 1 => MySqlAnswer::Continue(mysql_packet(sequence_id, &[])),
+            // An OK packet means that the login succeeded.
             0 => MySqlAnswer::Quit,
             _ => MySqlAnswer::Close,
         }

@@ -24,6 +24,9 @@ pub(super) struct Output<'a> {
 }
 
 /// Parses the output of iputils, BusyBox, macOS and the BSDs in the C locale.
+///
+/// Fails with a message for the user if this host could not send the request, or if the output is
+/// not recognized.
 pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<EchoOutcome, String> {
     let mut icmp_error = None;
     for line in output.stdout.lines() {
@@ -102,6 +105,7 @@ pub(super) fn parse_windows(
     output: Output<'_>,
     destination: IpAddr,
 ) -> Result<EchoOutcome, String> {
+    // The statistics include the packet loss as a percentage in every language.
     let has_statistics = output.stdout.contains('%');
     let mut lines = output.stdout.lines().filter(|line| !line.trim().is_empty());
     let Some(line) = lines.nth(1).filter(|_| has_statistics) else {

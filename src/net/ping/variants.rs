@@ -101,6 +101,8 @@ impl Variant {
         found.unwrap_or(&LINUX)
     }
 
+    /// Returns the command-line arguments that send `request`. The destination is always the last
+    /// one.
     pub(super) fn arguments(&self, request: EchoRequest) -> Vec<String> {
         let mut arguments: Vec<String> = self.options.iter().map(ToString::to_string).collect();
         // Avoid a timeout of zero, which some implementations of `ping` treat as unlimited.

@@ -172,8 +172,9 @@ impl Resolver {
         }
     }
 
-    /// Waits for a lookup of `host` to finish, giving up at `until`. Returns immediately if one has
-    /// already finished at or after `since`.
+    /// Requests a lookup of `host` and waits for it to finish, giving up at `until`. Returns
+    /// immediately if one has already finished at or after `since`. The lock is released while
+    /// waiting.
     fn wait_for_lookup<'r>(
         &'r self,
         mut state: MutexGuard<'r, ResolverState>,

@@ -160,12 +160,14 @@ impl Client<'_> {
     pub fn hello(&self, share: (usize, &[u8]), cookie: &[u8]) -> Vec<u8> {
         let mut out = vec![CLIENT_HELLO];
         write_length_prefixed(&mut out, 3, |out| {
+            // The legacy version field is always TLS 1.2. An extension lists the real versions.
             out.extend([3, 3]);
             out.extend(self.random);
             // Include a session ID, because some middleboxes drop a ClientHello without one (RFC
             // 8446, appendix D.4).
             write_length_prefixed(out, 1, |out| out.extend(self.session));
             write_codes(out, &self.cipher_suites());
+            // Offer one compression method: none.
             out.extend([1, 0]);
             write_length_prefixed(out, 2, |out| self.write_extensions(out, share, cookie));
         });
@@ -204,6 +206,8 @@ impl Client<'_> {
         codes
     }
 
+    /// Appends the ClientHello's extensions, without the length prefix of the whole list. `share`
+    /// is the client's public key for `group`. An empty `cookie` is omitted.
     fn write_extensions(&self, out: &mut Vec<u8>, (group, share): (usize, &[u8]), cookie: &[u8]) {
         let mut write_extension = |kind: usize, fill: &dyn Fn(&mut Vec<u8>)| {
             out.extend((kind as u16).to_be_bytes());
@@ -212,6 +216,7 @@ impl Client<'_> {
         if self.sends_sni() {
             write_extension(SERVER_NAME, &|out| {
                 write_length_prefixed(out, 2, |out| {
+                    // Name type 0 is `host_name`.
                     out.push(0);
                     write_length_prefixed(out, 2, |out| out.extend(self.name.as_bytes()));
                 });
@@ -221,6 +226,7 @@ impl Client<'_> {
         // Offer uncompressed points, for versions before TLS 1.3.
         write_extension(POINT_FORMATS, &|out| out.extend([1, 0]));
         write_extension(SIGNATURE_ALGORITHMS, &|out| write_codes(out, &self.signature_schemes()));
+        // The list is 8 bytes long, and runs from TLS 1.3 (3, 4) down to TLS 1.0 (3, 1).
         write_extension(SUPPORTED_VERSIONS, &|out| out.extend([8, 3, 4, 3, 3, 3, 2, 3, 1]));
         if !cookie.is_empty() {
             write_extension(COOKIE, &|out| out.extend(cookie));
@@ -286,12 +292,15 @@ pub struct ServerHello<'a> {
 }
 
 impl<'a> ServerHello<'a> {
+    /// Parses the body of a ServerHello. Returns `None` if it is malformed.
     pub fn read(body: &'a [u8]) -> Option<ServerHello<'a>> {
         let mut body = Bytes(body);
         let version = body.number(2)?;
         let random = body.take(32)?;
+        // Skip the session ID.
         body.length_prefixed(1)?;
         let cipher = body.number(2)?;
+        // Skip the compression method.
         body.take(1)?;
         let mut hello = ServerHello { version, random, cipher, ..ServerHello::default() };
         // Accept a missing list of extensions, which is optional before TLS 1.3.
@@ -302,6 +311,8 @@ impl<'a> ServerHello<'a> {
             match kind {
                 SUPPORTED_VERSIONS => hello.version = Bytes(content).number(2)?,
                 EXTENDED_MASTER_SECRET => hello.is_extended = true,
+                // In an initial handshake, the extension must hold an empty value (RFC 5746,
+                // section 3.4).
                 RENEGOTIATION_INFO if content != [0] => return None,
                 COOKIE => hello.cookie = content,
                 KEY_SHARE => hello.share = content,

@@ -130,18 +130,22 @@ impl TrafficKeys {
         (count, nonce)
     }
 
+    /// Encrypts `content` as a complete record with the content type `kind`, and advances the
+    /// sequence number.
     pub fn seal(&mut self, kind: u8, content: &[u8]) -> Vec<u8> {
-        let (count, nonce) = self.next_nonce();
+        let (sequence, nonce) = self.next_nonce();
         if self.is_tls12() {
             let mut text = content.to_vec();
             let tag = self.encrypt(
                 &nonce,
-                &tls12_additional_data(&count, [kind, 3, 3], text.len()),
+                &tls12_additional_data(&sequence, [kind, 3, 3], text.len()),
                 &mut text,
             );
-            let start = &count[..self.explicit_nonce_len()];
-            return frame_record([kind, 3, 3], &[start, &text, &tag].concat());
+            let explicit_nonce = &sequence[..self.explicit_nonce_len()];
+            return frame_record([kind, 3, 3], &[explicit_nonce, &text, &tag].concat());
         }
+        // TLS 1.3 encrypts the real content type, and labels every record as TLS 1.2 (3, 3)
+        // application data.
         let mut text = [content, &[kind]].concat();
         let [high, low] = ((text.len() + TAG_LEN) as u16).to_be_bytes();
         let tag = self.encrypt(&nonce, &[DATA, 3, 3, high, low], &mut text);
@@ -151,15 +155,16 @@ impl TrafficKeys {
     /// Decrypts a record into its content type and plaintext. Returns `None` if authentication
     /// fails.
     pub fn open(&mut self, header: &[u8], mut text: Vec<u8>) -> Option<(u8, Vec<u8>)> {
-        let (count, mut nonce) = self.next_nonce();
+        let (sequence, mut nonce) = self.next_nonce();
         let tag = text.split_off(text.len().checked_sub(TAG_LEN)?);
         let tag = tag.try_into().expect("a tag");
         if self.is_tls12() {
-            let mut rest = text.split_off(self.explicit_nonce_len().min(text.len()));
+            let mut payload = text.split_off(self.explicit_nonce_len().min(text.len()));
+            // Only the explicit nonce remains in `text`. It is empty for ChaCha20-Poly1305.
             nonce[12 - text.len()..].copy_from_slice(&text);
             let [kind, major, minor, ..] = *header else { return None };
-            let header = tls12_additional_data(&count, [kind, major, minor], rest.len());
-            return self.decrypt(&nonce, &header, &mut rest, &tag).then_some((kind, rest));
+            let header = tls12_additional_data(&sequence, [kind, major, minor], payload.len());
+            return self.decrypt(&nonce, &header, &mut payload, &tag).then_some((kind, payload));
         }
         if header[0] != DATA || !self.decrypt(&nonce, header, &mut text, &tag) {
             return None;

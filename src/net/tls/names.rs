@@ -33,13 +33,14 @@ pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
 /// Formats a distinguished name such as `CN=www,O=Example\, Inc.` (RFC 4514), with the attributes
 /// in the order that Go uses.
 fn format_name(name: &[u8]) -> String {
+    // Each number is the last component of an attribute's OID, which starts with 2.5.4.
     let keys =
         [(5, "SERIALNUMBER"), (3, "CN"), (11, "OU"), (10, "O"), (7, "L"), (8, "ST"), (6, "C")];
     let mut parts = Vec::new();
-    for (number, key) in keys {
+    for (oid_arc, key) in keys {
         let mut values = Vec::new();
         for (oid, (_, value)) in attributes(name) {
-            if *oid == [0x55, 4, number] {
+            if *oid == [0x55, 4, oid_arc] {
                 let escaped = String::from_utf8_lossy(value).replace(',', "\\,");
                 values.push(format!("{key}={escaped}"));
             }
@@ -78,11 +79,13 @@ pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
             })
         }
         URI => {
-            let at = name.windows(3).position(|bytes| bytes == b"://")?;
-            let host = name[at + 3..].split(|byte| b":/".contains(byte)).next()?;
+            let scheme_end = name.windows(3).position(|bytes| bytes == b"://")?;
+            let host = name[scheme_end + 3..].split(|byte| b":/".contains(byte)).next()?;
             if host.is_empty() { None } else { Some(is_host(host, tree)) }
         }
         IP_ADDRESS => {
+            // The name is an IPv4 or IPv6 address, and the constraint is an address followed by a
+            // mask.
             if ![4, 16].contains(&name.len()) || ![8, 32].contains(&tree.len()) {
                 return None;
             }

@@ -58,6 +58,7 @@ impl RecordLayer {
                     return Ok(Some((DATA, content)));
                 }
                 (ALERT, [_, CLOSE_NOTIFY]) => return Ok(None),
+                // Alert level 1 is a warning.
                 (ALERT, [1, UNRECOGNIZED_NAME]) => {}
                 (ALERT, [_, alert]) => return Err(Alert(*alert).into()),
                 (HANDSHAKE, _) => self.messages.extend_from_slice(&content),
@@ -103,6 +104,8 @@ impl RecordLayer {
         next.map_or(Ok(()), |keys| self.change_keys(keys))
     }
 
+    /// Reads one record, decrypts it if encryption has started, and returns its content type and
+    /// content. Returns `None` if the stream ends, even in the middle of a record.
     fn record(&mut self, stream: &mut impl Read) -> io::Result<Option<(u8, Vec<u8>)>> {
         if !self.fill(stream, HEADER_LEN)? {
             return Ok(None);
@@ -124,6 +127,7 @@ impl RecordLayer {
         let content = self.raw[HEADER_LEN..end].to_vec();
         self.raw.drain(..end);
         match &mut self.keys {
+            // TLS 1.3 never encrypts ChangeCipherSpec.
             Some(keys) if kind != CHANGE_CIPHER || keys.is_tls12() => {
                 let opened = keys.open(&header, content);
                 opened.map(Some).ok_or_else(|| protocol_error("TLS record can't be decrypted"))

@@ -101,6 +101,8 @@ fn scheme(algorithm: &[u8]) -> Option<Scheme> {
     }
 }
 
+/// Decodes the contents of a `subjectPublicKeyInfo`. Returns `None` if it is malformed, or if the
+/// algorithm or curve is unsupported.
 fn public_key(key: &[u8]) -> Option<PublicKey<'_>> {
     let mut rest = Bytes(key);
     let algorithm = super::der::next(&mut rest)?.1;
@@ -110,6 +112,7 @@ fn public_key(key: &[u8]) -> Option<PublicKey<'_>> {
         [ON_CURVE, P256] => Some(PublicKey::P256(key)),
         [ON_CURVE, P384] => Some(PublicKey::P384(key)),
         [ED25519] => Some(PublicKey::Ed25519(key)),
+        // The last OID component is 1 for `rsaEncryption` and 10 for RSASSA-PSS.
         [id, ..] if matches!(id.strip_prefix(RSA), Some([1 | 10])) => {
             let mut numbers = elements(first_with_tag(key, SEQUENCE)?);
             Some(PublicKey::Rsa(numbers.next()?.1, numbers.next()?.1))

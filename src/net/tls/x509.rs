@@ -45,21 +45,23 @@ pub struct Extension<'a> {
 }
 
 impl<'a> X509<'a> {
+    /// Parses a DER-encoded certificate without validating it. Returns `None` if it is malformed.
     pub fn read(whole: &'a [u8]) -> Option<X509<'a>> {
         let content = first_with_tag(whole, SEQUENCE)?;
         let mut rest = Bytes(content);
         let body = next(&mut rest)?.1;
         let signed = &content[..content.len() - rest.0.len()];
         let algorithm = next(&mut rest)?.1;
+        // The first byte of a bit string counts its unused bits, and must be 0 here.
         let signature = first_with_tag(rest.0, BITS)?.strip_prefix(&[0])?;
         let mut parts = elements(body);
         // Skip the optional version and the serial number.
         let (kind, _) = parts.next()?;
-        let inner = parts.nth(usize::from(kind == VERSION))?.1;
+        let inner_algorithm = parts.nth(usize::from(kind == VERSION))?.1;
         let issuer = parts.next()?.1;
-        let mut valid = self::elements(parts.next()?.1).map_while(time);
-        let from = valid.next()?;
-        let until = valid.next()?;
+        let mut validity = self::elements(parts.next()?.1).map_while(time);
+        let from = validity.next()?;
+        let until = validity.next()?;
         let subject = parts.next()?.1;
         let key = parts.next()?.1;
         let extensions = parts.find(|(kind, _)| *kind == EXTENSIONS);
@@ -67,7 +69,7 @@ impl<'a> X509<'a> {
             extensions.and_then(|(_, list)| first_with_tag(list, SEQUENCE)).unwrap_or_default();
         // Discard the outer algorithm identifier unless it matches the inner one, because only the
         // inner one is signed.
-        let algorithm = if inner == algorithm { algorithm } else { &[] };
+        let algorithm = if inner_algorithm == algorithm { algorithm } else { &[] };
         Some(X509 {
             whole,
             signed,
@@ -126,6 +128,8 @@ impl<'a> X509<'a> {
     }
 }
 
+/// Parses an ASN.1 UTCTime or GeneralizedTime from its tag and contents. A two-digit year is
+/// between 1950 and 2049 (RFC 5280, section 4.1.2.5.1).
 fn time((kind, digits): (u8, &[u8])) -> Option<Wall> {
     let digits = std::str::from_utf8(digits).ok()?;
     let century = match kind {

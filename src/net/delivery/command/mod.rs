@@ -42,23 +42,25 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
     let Some((program, args)) = argv.split_first() else {
         return Err(Error::new("run: no program was specified"));
     };
-    let operation = || format!("run {}", text::escape(program));
+    let error_context = || format!("run {}", text::escape(program));
     let deadline = clock::mono().after(timeout);
-    let mut child = start(program, args, message, dir).context(operation)?;
-    match wait(&mut child, deadline).context(operation)? {
+    let mut child = start(program, args, message, dir).context(error_context)?;
+    match wait(&mut child, deadline).context(error_context)? {
         Some(status) if status.success() => Ok(()),
         Some(status) if status.code() == Some(EXIT_NOT_FOUND) => Err(Error::new(format!(
             "{}: {status}: it calls a program that was not found",
-            operation()
+            error_context()
         ))),
-        Some(status) => Err(Error::new(format!("{}: {status}", operation()))),
+        Some(status) => Err(Error::new(format!("{}: {status}", error_context()))),
         None => {
             kill(&mut child);
-            Err(Error::new(format!("{}: killed after {}", operation(), format_duration(timeout))))
+            Err(Error::new(format!("{}: killed after {}", error_context(), format_duration(timeout))))
         }
     }
 }
 
+/// Spawns `program` in `dir`, passing it `message` in environment variables and as a line of JSON
+/// on stdin. Its stdout is discarded.
 fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> io::Result<Child> {
     let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
     // Make a relative program path absolute, because platforms differ in whether they resolve it

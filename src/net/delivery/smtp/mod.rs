@@ -72,6 +72,9 @@ impl From<DeliveryError> for SessionError {
 impl Server<'_> {
     /// Submits one e-mail. The delivery succeeds if the server accepts at least one recipient and
     /// the message.
+    ///
+    /// If TLS is optional and its handshake fails, the e-mail is sent over a second, unencrypted
+    /// connection.
     pub(super) fn submit(&self, envelope: &Envelope<'_>) -> Result<Receipt, DeliveryError> {
         let mut outcome = self.run_session(envelope, OptionalTls::Try);
         if matches!(outcome, Err(SessionError::OptionalTlsFailed(_))) {
@@ -82,6 +85,7 @@ impl Server<'_> {
         )
     }
 
+    /// Connects to the server, submits the e-mail and closes the connection.
     fn run_session(
         &self,
         envelope: &Envelope<'_>,
@@ -104,24 +108,26 @@ impl Server<'_> {
         optional_tls: OptionalTls,
     ) -> Result<Option<&'static str>, SessionError> {
         let is_local = session.is_loopback() && !self.is_proxied;
+        // Whether the certificate is trusted, or `None` while the connection is unencrypted.
         let mut is_trusted = None;
         if self.url.is_implicit_tls {
             is_trusted = Some(self.start_tls(session)?);
         }
         self.read_greeting(session)?;
-        let mut features = hello(session)?;
+        let mut extensions = hello(session)?;
 
         if !self.url.is_implicit_tls {
-            let is_required = self.demands_certificate() || (self.login.is_some() && !is_local);
-            if is_required || optional_tls == OptionalTls::Try {
-                is_trusted = self.upgrade(session, &features, is_required)?;
+            let is_tls_required = self.demands_certificate() || (self.login.is_some() && !is_local);
+            if is_tls_required || optional_tls == OptionalTls::Try {
+                is_trusted = self.upgrade(session, &extensions, is_tls_required)?;
             }
+            // The server may offer different extensions after STARTTLS (RFC 3207, section 4.2).
             if is_trusted.is_some() {
-                features = hello(session)?;
+                extensions = hello(session)?;
             }
         }
         if let Some(login) = self.login {
-            log_in(session, &features, login)?;
+            log_in(session, &extensions, login)?;
         }
         Ok(match is_trusted {
             _ if is_local => None,
@@ -136,6 +142,8 @@ impl Server<'_> {
         matches!(self.cert, Some(CertRule::Required | CertRule::Trusted))
     }
 
+    /// Reads the server's greeting, and fails unless it is positive. If no greeting arrives, the
+    /// error suggests a likely mistake in the port or URL scheme.
     fn read_greeting(&self, session: &mut Session) -> Result<(), DeliveryError> {
         let reply = session.read_reply("greeting").map_err(|failed| {
             let hint = if self.url.is_implicit_tls {
@@ -157,15 +165,15 @@ impl Server<'_> {
     }
 
     /// Switches to TLS with STARTTLS. Returns whether the certificate is trusted, or `None` if the
-    /// session continues in plain text.
+    /// session continues in plain text, which is an error if `is_required` is set.
     fn upgrade(
         &self,
         session: &mut Session,
-        features: &Reply,
+        extensions: &Reply,
         is_required: bool,
     ) -> Result<Option<bool>, SessionError> {
         let mut problem = "the server does not offer it".to_string();
-        if features.extension("STARTTLS").is_some() {
+        if extensions.extension("STARTTLS").is_some() {
             let reply = session.command("STARTTLS", "STARTTLS")?;
             if reply.is_success() {
                 return match self.start_tls(session) {
@@ -247,33 +255,33 @@ impl Server<'_> {
             None => "check \"to\", and whether the server needs a login",
         };
         let mut refused = Vec::new();
-        let mut failure = None;
+        let mut error_to_report = None;
         for address in recipients {
             let step = format!("recipient {address}");
             let reply = session.command(&step, &format!("RCPT TO:<{address}>"))?;
             if reply.is_success() {
                 continue;
             }
-            let mut failed = self.rejection(session, &step, &reply, hint);
+            let mut error = self.rejection(session, &step, &reply, hint);
             if reply.code == SERVICE_CLOSING {
-                return Err(failed);
+                return Err(error);
             }
             // Don't retry with a shorter message: in reply to `RCPT TO`, code 552 means "mailbox
             // full" rather than "message too large".
-            if failed.retry == Retry::Shorter {
-                failed.retry = Retry::SkipMessage;
+            if error.retry == Retry::Shorter {
+                error.retry = Retry::SkipMessage;
             }
             let is_temporary = !reply.is_permanent_failure();
             // Prefer a temporary failure to a permanent one, so that the message is retried if any
             // recipient may be accepted later.
-            if is_temporary || failure.is_none() {
-                failure = Some(failed);
+            if is_temporary || error_to_report.is_none() {
+                error_to_report = Some(error);
             }
             let reason = session.describe(&reply);
             refused.push(RefusedRecipient { address: address.to_string(), reason, is_temporary });
         }
-        match failure {
-            Some(failed) if refused.len() == recipients.len() => Err(failed),
+        match error_to_report {
+            Some(error) if refused.len() == recipients.len() => Err(error),
             _ => Ok(refused),
         }
     }
@@ -316,10 +324,10 @@ fn hello(session: &mut Session) -> Result<Reply, DeliveryError> {
 /// locking the account.
 fn log_in(
     session: &mut Session,
-    features: &Reply,
+    extensions: &Reply,
     login: &Credentials,
 ) -> Result<(), DeliveryError> {
-    let Some(mechanisms) = features.extension("AUTH") else {
+    let Some(mechanisms) = extensions.extension("AUTH") else {
         let hint = "try port 587 or smtps://, or remove the user name and password";
         return Err(temporary(format!("login: the server offers none; {hint}")));
     };

@@ -109,10 +109,10 @@ pub struct WebhookRequest {
 pub fn build_requests(
     message: &Notification,
     url: &HttpUrl,
-    form: &PayloadFormat,
+    payload_format: &PayloadFormat,
 ) -> Vec<WebhookRequest> {
     let mut url = url.clone();
-    let bodies = match form {
+    let bodies = match payload_format {
         PayloadFormat::Json => vec![message.json()],
         PayloadFormat::Slack => vec![chat(message, SLACK)],
         PayloadFormat::Ntfy => {
@@ -144,7 +144,7 @@ pub fn build_requests(
         }
         PayloadFormat::Template(template) => vec![fill(template, message)],
     };
-    let content_type = match form {
+    let content_type = match payload_format {
         PayloadFormat::Template(template) if !is_json(template) => TEXT,
         _ => JSON,
     };
@@ -191,13 +191,13 @@ fn chat(message: &Notification, format: ChatFormat) -> String {
 fn escape_and_truncate(text: &str, len_max: usize, escape: fn(char) -> String) -> String {
     let mut out = String::new();
     // Reserve one UTF-16 code unit for the ellipsis.
-    let mut left = len_max - 1;
+    let mut remaining = len_max - 1;
     for escaped in text.chars().map(escape) {
         let len = escaped.encode_utf16().count();
-        if len > left {
+        if len > remaining {
             return out + "…";
         }
-        left -= len;
+        remaining -= len;
         out += &escaped;
     }
     out
@@ -298,7 +298,7 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
     let since = event.is.since.min(message.at);
     let is_alive = event.is.condition == Condition::Alive;
     let is_about_manager = matches!(event.subject, Subject::Manager(_));
-    let (from, until) = if is_alive || message.test {
+    let (starts_at, ends_at) = if is_alive || message.test {
         (since, message.at.after(ALIVE_FIRING_FOR))
     } else if event.is_recovery() {
         (event.began(), event.is.since.before(CLOCK_SKEW_MARGIN).max(event.began()))
@@ -319,8 +319,8 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
         .object("annotations", |o| {
             o.str("summary", &text::escape(&event.text));
         })
-        .str("startsAt", &timestamp(from))
-        .str("endsAt", &timestamp(until));
+        .str("startsAt", &timestamp(starts_at))
+        .str("endsAt", &timestamp(ends_at));
     })
 }
 
@@ -342,10 +342,11 @@ fn topic(target: &str) -> (String, String) {
 
 /// Builds an ntfy JSON message, which must be posted to the server's root.
 fn ntfy(message: &Notification, topic: &str) -> String {
-    let all_healthy = message.events.iter().all(|event| event.is_recovery());
-    let down =
+    let all_recovered = message.events.iter().all(|event| event.is_recovery());
+    let any_down =
         message.events.iter().any(|event| event.on == EventKind::Down && !event.is_recovery());
-    let (priority, tag) = match (all_healthy, down) {
+    // In ntfy, priority 2 is low, 3 is the default and 4 is high. The tag appears as an emoji.
+    let (priority, tag) = match (all_recovered, any_down) {
         (true, _) => (2, "green_circle"),
         (_, true) => (4, "red_circle"),
         _ => (3, "warning"),
@@ -367,16 +368,17 @@ fn is_json(template: &str) -> bool {
     template.starts_with('[') || template.starts_with('{') && !template.starts_with("{{")
 }
 
-/// Substitutes the placeholders in a template. Unknown placeholders are left unchanged.
+/// Substitutes the placeholders in a template. Unknown placeholders are left unchanged. In a JSON
+/// template, every value except `{{json}}` is escaped for use inside a string.
 fn fill(template: &str, message: &Notification) -> String {
     let is_json = is_json(template);
     let mut out = String::new();
     let mut rest = template;
     while let Some((before, after)) = rest.split_once("{{") {
         out += before;
-        let named = after.split_once("}}");
-        let value = named.and_then(|(name, _)| value(message, name));
-        let (Some((name, after_name)), Some(value)) = (named, value) else {
+        let placeholder = after.split_once("}}");
+        let value = placeholder.and_then(|(name, _)| value(message, name));
+        let (Some((name, after_name)), Some(value)) = (placeholder, value) else {
             out += "{{";
             rest = after;
             continue;

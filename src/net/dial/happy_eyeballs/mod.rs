@@ -74,7 +74,8 @@ struct RaceState {
 }
 
 impl Race {
-    /// Starts an attempt on a thread of the pool.
+    /// Starts connecting to `addr` on a thread of the pool. If no thread can be started, the
+    /// attempt is recorded as having failed for lack of resources.
     fn start_attempt(
         self: &Arc<Race>,
         addr: SocketAddr,
@@ -113,6 +114,9 @@ impl Race {
 }
 
 /// Connects to one of `addrs`, which must not be empty, before `deadline`.
+///
+/// Connections that are not chosen are passed to `close_surplus`, possibly on another thread after
+/// this function has returned.
 pub fn race(
     addrs: &[SocketAddr],
     deadline: Mono,
@@ -132,6 +136,7 @@ pub fn race(
         if has_winner || state.finished.len() == addrs.len() || now >= deadline {
             state.is_over = true;
             let mut finished = std::mem::take(&mut state.finished);
+            // No attempt ever ran, so report a local failure instead of a timeout of the target.
             if !state.has_started && finished.is_empty() {
                 finished.push(Attempt::without_thread(addrs[0]));
             }
@@ -177,6 +182,8 @@ fn choose_outcome(
     let slowest = attempts.iter().rev().max_by_key(|attempt| attempt.took);
     let slowest_addr = slowest.map(|attempt| attempt.addr);
 
+    // Prefer a success, and then the most informative error. `rev` makes `max_by_key` return the
+    // first of several equal attempts.
     let best = (0..attempts.len()).rev().max_by_key(|index| {
         let result = &attempts[*index].result;
         (result.is_ok(), result.as_ref().err().map(ErrorClass::of))

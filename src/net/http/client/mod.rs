@@ -123,12 +123,12 @@ impl Post<'_> {
     /// Sends the HTTP request on `connection`, with `target` in the request line.
     ///
     /// `connection` is the result of the attempt to connect. If that failed, its error is returned.
-    /// Error messages are prefixed with `operation`.
+    /// Error messages are prefixed with `error_context`.
     pub(super) fn send_on(
         self,
         connection: Result<Connection, String>,
         target: &str,
-        operation: &str,
+        error_context: &str,
     ) -> Result<(), DeliveryError> {
         let host = self.url.authority();
         let body = Some(self.body);
@@ -142,12 +142,12 @@ impl Post<'_> {
         };
         let response = connection
             .and_then(|connection| deliver(connection, self.url, request, self.timeout))
-            .context(|| operation.to_string())?;
+            .context(|| error_context.to_string())?;
         let status = response.status;
         if status / 100 == 2 {
             return Ok(());
         }
-        let text = format!("{operation}: answered {status} {}", reason_phrase(status));
+        let text = format!("{error_context}: answered {status} {}", reason_phrase(status));
         let mut text = text.trim_end().to_string() + &describe_redirect(&response, self.url);
         if status == 407 {
             text += PROXY_LOGIN_HINT;
@@ -177,6 +177,9 @@ struct Receipt {
 }
 
 /// Starts TLS if `url` requires it, sends `request` and closes the connection.
+///
+/// An error status is returned as a receipt, not as an error. `timeout` is only used in error
+/// messages, because the connection already has a deadline.
 fn deliver(
     mut connection: Connection,
     url: &HttpUrl,

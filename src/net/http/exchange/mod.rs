@@ -118,6 +118,7 @@ impl<S: BufRead> Response<S> {
     pub(crate) fn read(mut source: S, method: &str) -> Result<Response<S>, ExchangeError> {
         let mut budget = RESPONSE_HEAD_BYTES_MAX;
         let mut status = read_status(&mut source, &mut budget)?;
+        // Unlike other 1xx responses, 101 (Switching Protocols) is not followed by a final one.
         while status / 100 == 1 && status != 101 {
             skip_headers(&mut source, &mut budget).map_err(ExchangeError::Receive)?;
             status = read_status(&mut source, &mut budget)?;
@@ -158,6 +159,8 @@ impl Response<ConnectionReader<'_>> {
     }
 }
 
+/// Reads a status line and returns its code, subtracting the bytes read from `budget`. The line is
+/// accepted even if the server closes the connection before the line ending.
 fn read_status(source: &mut dyn BufRead, budget: &mut usize) -> Result<u16, ExchangeError> {
     // Check the first bytes without waiting for a complete line, because a server that speaks
     // another protocol may never send a line feed.

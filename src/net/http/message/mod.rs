@@ -114,6 +114,8 @@ impl Headers {
     }
 
     /// Returns how the end of the body is marked (RFC 9112, section 6.3).
+    ///
+    /// Fails if the framing depends on `Content-Length` and its values are invalid or disagree.
     pub(crate) fn framing(&self) -> Result<Framing, MessageError> {
         if let Some(coding) = self.list("transfer-encoding").last() {
             if coding.eq_ignore_ascii_case(b"chunked") {
@@ -195,6 +197,7 @@ impl<'s> Body<'s> {
         if self.remaining == 0 && self.framing == Framing::Chunked {
             self.remaining = self.read_chunk_size()?;
             if self.remaining == 0 {
+                // An empty chunk ends the body. Later calls must not read another chunk size.
                 self.framing = Framing::Length(0);
             }
         }

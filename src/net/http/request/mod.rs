@@ -76,6 +76,7 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
     if is_too_long && !request.ignores_body() {
         return Err(refuse_body(MessageError::TooLong));
     }
+    // An HTTP/1.0 client's `Expect` header must be ignored (RFC 9110, section 10.1.1).
     let expects_continue = !line.ends_with(b"HTTP/1.0")
         && framing != Framing::Length(0)
         && headers.list("expect").any(|item| item.eq_ignore_ascii_case(b"100-continue"));
@@ -140,7 +141,9 @@ fn body_framing(headers: &Headers) -> Result<Framing, Option<Reply>> {
     }
 }
 
-fn parse_head(request_line: &[u8], received: &Headers) -> Result<Request, Reply> {
+/// Builds a request from its request line and headers, leaving the body and the client's address
+/// empty. Returns the error response to send if they are malformed or the method is unsupported.
+fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Reply> {
     let request_line = std::str::from_utf8(request_line)
         .map_err(|_| bad_request("expected a request line in UTF-8"))?;
     let words: Vec<&str> = request_line.split(' ').collect();
@@ -165,7 +168,7 @@ fn parse_head(request_line: &[u8], received: &Headers) -> Result<Request, Reply>
     };
     let query = query_pairs(query).ok_or_else(|| bad_request("expected a query"))?;
 
-    for header in received.iter() {
+    for header in raw_headers.iter() {
         let Some(header) = header else {
             return Err(bad_request("expected headers of the form Name: value"));
         };

@@ -74,8 +74,8 @@ struct ServerState {
 
 /// Serves requests in the background until the process exits, and returns the bound address.
 ///
-/// `slow` is the number of extra connections to allow for long-running requests.
-pub fn start<H>(access: &Arc<Access>, slow: usize, handler: H) -> Result<SocketAddr>
+/// `slow_requests_max` is the number of extra connections to allow for long-running requests.
+pub fn start<H>(access: &Arc<Access>, slow_requests_max: usize, handler: H) -> Result<SocketAddr>
 where
     H: Fn(&Request) -> Answer + Send + Sync + 'static,
 {
@@ -83,33 +83,37 @@ where
     let access = Arc::clone(access);
     let state = ServerState::default();
     // Don't log evictions, because browsers abandon connections all the time.
-    let limiter = ConnectionLimiter::new(CONNECTIONS_MAX + slow, RESERVED_MAX, |_| {});
-    let threads_max = CONNECTIONS_MAX + slow + RESERVED_MAX + WAITING_MAX;
+    let limiter = ConnectionLimiter::new(CONNECTIONS_MAX + slow_requests_max, RESERVED_MAX, |_| {});
+    let threads_max = CONNECTIONS_MAX + slow_requests_max + RESERVED_MAX + WAITING_MAX;
     listen::start(addr, "http", threads_max, move |stream, peer| {
         let stream = Arc::new(stream);
-        if let Some(pass) = limiter.admit(&stream, peer) {
+        if let Some(permit) = limiter.admit(&stream, peer) {
             // Ignore errors, because it is normal for clients to disconnect early.
-            let _ = handle_connection(stream, &pass, &access, &state, &handler);
+            let _ = handle_connection(stream, &permit, &access, &state, &handler);
         }
     })
 }
 
+/// Reads one request, sends the handler's response and closes the connection. For an event stream,
+/// this blocks until the stream ends.
 fn handle_connection(
     stream: Arc<TcpStream>,
-    pass: &Permit,
+    permit: &Permit,
     access: &Access,
     state: &ServerState,
     handler: &dyn Fn(&Request) -> Answer,
 ) -> io::Result<()> {
     let stream = TimedStream::new(stream, clock::mono().after(REQUEST_TIMEOUT));
     let mut source = BufReader::new(stream);
-    let request = read_request(&mut source, pass.peer.ip());
-    pass.set_idle(None);
+    let request = read_request(&mut source, permit.peer.ip());
+    // The client is now waiting for the server, so its connection must not be evicted.
+    permit.set_idle(None);
     let has_token = request.as_ref().is_ok_and(|request| access.has_token(request));
-    pass.record_authenticated(has_token);
+    permit.record_authenticated(has_token);
     let (answer, method) = match request {
         Ok(request) => (handler(&request), request.method),
         Err(Some(refusal)) => (refusal.into(), Method::Get),
+        // The client disconnected or timed out, so there is nobody to respond to.
         Err(None) => return Ok(()),
     };
 
@@ -135,12 +139,12 @@ fn handle_connection(
     // If the client has the access token, never mark it as idle, so that it can't be evicted for
     // reading slowly.
     let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };
-    pass.set_idle(idle_from);
+    permit.set_idle(idle_from);
     send(&mut stream, &bytes)?;
 
     if let (Some(event_source), Method::Get) = (event_source, method) {
         state.streams.fetch_add(1, Ordering::Relaxed);
-        pass.set_idle(None);
+        permit.set_idle(None);
         // Dropping `events` closes the connection. Keep it until the count of open streams has been
         // decremented, so that the client can reconnect immediately.
         let mut events = EventStream(stream);

@@ -243,12 +243,12 @@ pub(crate) fn dial_observed(
         Some(keys) => Some(keys[*key_index % keys.len()].clone()),
     };
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
-    let dialled = dial_once(resolver, address, deadline);
-    observe(&dialled);
-    let stream = dialled
+    let dial_result = dial_once(resolver, address, deadline);
+    observe(&dial_result);
+    let stream = dial_result
         .outcome
         .map_err(|failure| Error::with_kind(ErrorKind::ConnectFailed, failure.text))?;
-    let is_remote = dialled.addr.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
+    let is_remote = dial_result.addr.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
     if key.is_none() && address.is_loopback() && is_remote {
         return Err(Error::new(format!(
             "{address} is not a loopback address here, and the link has no key"
@@ -300,6 +300,7 @@ pub(crate) fn accept_proven<T>(
     select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
     admit: impl FnOnce(&ProvenHello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
 ) -> Result<(Channel, T), AcceptError> {
+    // The deadline is a placeholder, which `Handshake::new` replaces.
     let mut handshake = Handshake::new(TimedStream::new(stream, clock::mono()));
     let Some(line) = handshake.read_first_line()? else {
         return Err(AcceptError::ClosedEarly);
@@ -313,8 +314,8 @@ pub(crate) fn accept_proven<T>(
     handshake.secrets = Some(secrets);
     handshake.asked = clock::mono();
     let peer = handshake.read_hello(me.role)?;
-    let fresh = handshake.secrets().session_secret;
-    let admitted = admit(&peer, key.as_ref(), &fresh);
+    let session_secret = handshake.secrets().session_secret;
+    let admitted = admit(&peer, key.as_ref(), &session_secret);
     let admitted = handshake.or_refuse(admitted).map_err(AcceptError::Refused)?;
     handshake.send_hello(me, key.as_ref())?;
     Ok((handshake.into_channel(peer, key)?, admitted))
@@ -403,7 +404,7 @@ impl Handshake {
     }
 
     /// Reads and verifies the peer's hello, which is its first encrypted line.
-    fn read_hello(&mut self, ours: Role) -> Result<ProvenHello, Error> {
+    fn read_hello(&mut self, our_role: Role) -> Result<ProvenHello, Error> {
         let line = self.read_line()?;
         self.heard = clock::mono();
         if let Ok(Message::Bye { text }) = Message::parse(&line) {
@@ -417,7 +418,7 @@ impl Handshake {
                 "its hello can't be decrypted: it has another key, or its first line was modified in transit",
             )));
         }
-        let hello = self.secrets().verify_hello(&plain, ours);
+        let hello = self.secrets().verify_hello(&plain, our_role);
         self.or_refuse(hello)
     }
 
@@ -425,19 +426,21 @@ impl Handshake {
         self.secrets.as_mut().expect("the openings have been exchanged")
     }
 
+    /// Converts the completed handshake into a channel, setting the write timeout and raising the
+    /// line length limit to that for authenticated peers.
     fn into_channel(mut self, peer: ProvenHello, key: Option<Key>) -> Result<Channel, Error> {
-        let operation = || "set up the connection".to_string();
-        let stream = self.lines.source().try_clone_socket().context(operation)?;
-        stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(operation)?;
+        let error_context = || "set up the connection".to_string();
+        let stream = self.lines.source().try_clone_socket().context(error_context)?;
+        stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(error_context)?;
         self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
-        let Secrets { opener, sealer, session_secret: fresh, .. } =
+        let Secrets { opener, sealer, session_secret, .. } =
             self.secrets.expect("the openings have been exchanged");
         Ok(Channel {
             peer: peer.hello,
             capabilities: peer.capabilities,
             reported_addr: peer.addr,
             key,
-            session_secret: fresh,
+            session_secret,
             hello_requested_at: self.asked,
             hello_received_at: self.heard,
             reader: ChannelReader {

@@ -321,10 +321,11 @@ impl Message {
         json::document(|o| self.write(o))
     }
 
-    fn write(&self, o: &mut Object<'_>) {
+    /// Writes the message's fields to a JSON object, starting with `msg`, which names its type.
+    fn write(&self, object: &mut Object<'_>) {
         match self {
-            Message::Open(open) => o.str("msg", "open").flatten(open),
-            Message::Hello(ProvenHello { hello, capabilities, addr, public, proof }) => o
+            Message::Open(open) => object.str("msg", "open").flatten(open),
+            Message::Hello(ProvenHello { hello, capabilities, addr, public, proof }) => object
                 .str("msg", "hello")
                 .flatten(hello)
                 .field("capabilities", capabilities)
@@ -332,34 +333,34 @@ impl Message {
                 .field("public", public)
                 .field("proof", proof),
             Message::Beat { at, status } => {
-                o.str("msg", "beat").field("at", at);
+                object.str("msg", "beat").field("at", at);
                 if let Some(status) = status {
-                    o.flatten(status);
+                    object.flatten(status);
                 }
                 if let Some(Status { up: Some(up), .. }) = status {
-                    o.flatten(up);
+                    object.flatten(up);
                 }
-                o
+                object
             }
-            Message::Resume(cursors) => o.str("msg", "resume").field("epochs", cursors),
+            Message::Resume(cursors) => object.str("msg", "resume").field("epochs", cursors),
             Message::Ack { epoch, seq } => {
-                o.str("msg", "ack").field("epoch", epoch).field("seq", seq)
+                object.str("msg", "ack").field("epoch", epoch).field("seq", seq)
             }
-            Message::Epoch(epoch) => o.str("msg", "epoch").field("epoch", epoch),
-            Message::Now { epoch, seq, targets } => o
+            Message::Epoch(epoch) => object.str("msg", "epoch").field("epoch", epoch),
+            Message::Now { epoch, seq, targets } => object
                 .str("msg", "now")
                 .field("epoch", epoch)
                 .field("seq", seq)
                 .field("targets", targets),
-            Message::Config(offer) => o.str("msg", "config").flatten(offer),
-            Message::Applied(revision) => o.str("msg", "applied").field("revision", revision),
-            Message::Rejected { hash, problems, current } => o
+            Message::Config(offer) => object.str("msg", "config").flatten(offer),
+            Message::Applied(revision) => object.str("msg", "applied").field("revision", revision),
+            Message::Rejected { hash, problems, current } => object
                 .str("msg", "rejected")
                 .field("hash", hash)
                 .field("problems", problems)
                 .field("current", current),
-            Message::Overrule => o.str("msg", "overrule"),
-            Message::Bye { text } => o.str("msg", "bye").field("text", text),
+            Message::Overrule => object.str("msg", "overrule"),
+            Message::Bye { text } => object.str("msg", "bye").field("text", text),
         };
     }
 }

@@ -64,16 +64,16 @@ enum DnsAnswer {
 impl DnsAnswer {
     /// Interprets the result of a lookup. Fails with the reason if no name server answered.
     fn from_lookup(result: io::Result<Vec<IpAddr>>) -> Result<DnsAnswer, String> {
-        let found = match result {
-            Ok(found) => found,
+        let resolved = match result {
+            Ok(resolved) => resolved,
             Err(error) => return interpret_error(&error).map(DnsAnswer::Negative),
         };
-        if found.is_empty() {
+        if resolved.is_empty() {
             return Ok(DnsAnswer::Negative(NO_ADDRESS));
         }
 
         let mut addrs = Vec::new();
-        for addr in found {
+        for addr in resolved {
             if !addrs.contains(&addr) && addrs.len() < ADDRS_MAX {
                 addrs.push(addr);
             }
@@ -85,8 +85,8 @@ impl DnsAnswer {
     /// `previous`, or both answers are negative.
     fn repeats(&self, previous: &DnsAnswer) -> bool {
         match (self, previous) {
-            (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(known)) => {
-                addrs.iter().all(|addr| known.contains(addr))
+            (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(previous_addrs)) => {
+                addrs.iter().all(|addr| previous_addrs.contains(addr))
             }
             (DnsAnswer::Negative(_), DnsAnswer::Negative(_)) => true,
             _ => false,
@@ -177,7 +177,7 @@ impl CachedName {
         self.unanswered_since.get_or_insert(now);
     }
 
-    /// Records the result of a lookup.
+    /// Records the result of a lookup. If no name server answered, the previous answer is kept.
     pub fn finish_lookup(&mut self, result: io::Result<Vec<IpAddr>>, now: Mono) {
         self.pending_since = None;
         self.finished_at = Some(now);
@@ -214,7 +214,7 @@ impl CachedName {
                 let mut addrs: Vec<SocketAddr> =
                     ips.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
                 addrs.sort_by_key(|addr| {
-                    self.preferred.iter().position(|known| known == addr).unwrap_or(ADDRS_MAX)
+                    self.preferred.iter().position(|preferred| preferred == addr).unwrap_or(ADDRS_MAX)
                 });
                 Ok(addrs)
             }
@@ -276,8 +276,8 @@ fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
 
     let message = error.to_string();
     let text = message.strip_prefix(STD_PREFIX).unwrap_or(&message);
-    for (known, answer) in NEGATIVE_TEXTS {
-        if text.eq_ignore_ascii_case(known) {
+    for (negative_text, answer) in NEGATIVE_TEXTS {
+        if text.eq_ignore_ascii_case(negative_text) {
             return Ok(answer);
         }
     }

@@ -113,6 +113,7 @@ impl ResolverConfig {
         }
 
         servers.truncate(SERVERS_MAX);
+        // Like the system's resolver, default to a name server on this host.
         if servers.is_empty() {
             servers.push((Ipv4Addr::LOCALHOST, DNS_PORT).into());
         }
@@ -150,13 +151,16 @@ impl ResolverConfig {
 
     /// Sends `query` to the name servers in turn, and returns the first NOERROR or NXDOMAIN reply.
     /// If `accept_errors` is set, returns the first reply of any kind.
+    ///
+    /// Makes one pass over the servers for each entry in `timeouts`, and then fails with the last
+    /// server's error.
     fn ask_servers(
         &self,
         query: &Query,
         accept_errors: bool,
         timeouts: &[Duration],
     ) -> io::Result<Reply> {
-        let mut problem = String::new();
+        let mut last_error = String::new();
         for timeout in timeouts {
             for server in &self.servers {
                 let cause = match exchange(*server, query, *timeout) {
@@ -164,10 +168,10 @@ impl ResolverConfig {
                     Ok(reply) => reply.code.to_string(),
                     Err(error) => tidy_os_message(&error.to_string()),
                 };
-                problem = format!("name server {}: {cause}", server.ip());
+                last_error = format!("name server {}: {cause}", server.ip());
             }
         }
-        Err(io::Error::other(problem))
+        Err(io::Error::other(last_error))
     }
 }
 

@@ -60,7 +60,8 @@ impl LookupQueue {
         state.waiting.push_back(host.into());
     }
 
-    /// Takes the next lookup that may run, if there is one.
+    /// Takes the next lookup that may run, if there is one. The lookup counts as occupying a thread
+    /// until its ticket is passed to `finish`.
     pub(super) fn start_next(&mut self) -> Option<Ticket> {
         if self.free_threads == 0 {
             return None;

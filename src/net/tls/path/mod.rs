@@ -131,10 +131,11 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
     fn extend_path(&mut self, path: &[X509<'s>]) {
         let last = path[path.len() - 1];
         // Stop searching if the leaf certificate itself is in the trust store.
-        if path.len() == 1 && self.authorities.iter().any(|known| known.whole == last.whole) {
+        if path.len() == 1 && self.authorities.iter().any(|certificate| certificate.whole == last.whole) {
             return self.record_path(path, first_violation(path).unwrap_or(Trust::Trusted), ALWAYS);
         }
         let is_self_issued = last.issuer == last.subject;
+        // The verdict to record if no issuer is found.
         let mut trust = match (is_self_issued, path.len()) {
             (true, 1) => Trust::SelfSigned,
             (false, 1) => Trust::Incomplete,
@@ -144,7 +145,7 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
         let authorities = self.authorities.iter().map(|authority| (authority, true));
         let sent = self.sent.iter().map(|other| (other, false));
         for (issuer, is_authority) in authorities.chain(sent) {
-            let is_in_path = path.iter().any(|known| known.key == issuer.key);
+            let is_in_path = path.iter().any(|certificate| certificate.key == issuer.key);
             if issuer.subject != last.issuer || is_in_path {
                 continue;
             }
@@ -156,13 +157,13 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
                 Some(false) if is_self_issued => {}
                 Some(false) => trust = trust.min(Trust::OtherKey),
                 Some(true) => {
-                    let longer = [path, &[*issuer]].concat();
+                    let extended_path = [path, &[*issuer]].concat();
                     found_issuer = true;
                     if is_authority {
-                        let trust = first_violation(&longer).unwrap_or(Trust::Trusted);
+                        let trust = first_violation(&extended_path).unwrap_or(Trust::Trusted);
                         self.record_path(path, trust, [issuer.from, issuer.until]);
                     } else {
-                        self.extend_path(&longer);
+                        self.extend_path(&extended_path);
                     }
                 }
             }

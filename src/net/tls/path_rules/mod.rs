@@ -30,6 +30,7 @@ const HANDSHAKE_USAGES: u8 = 0x80 | 0x20 | 8;
 /// Returns the first certificate rule that `path` violates, if any. The path runs from the leaf to
 /// a trusted certificate.
 pub fn first_violation(path: &[X509<'_>]) -> Option<Trust> {
+    // A path of one certificate means that the leaf itself is in the trust store.
     let is_pinned = path.len() == 1;
     for (index, certificate) in path.iter().enumerate() {
         let is_leaf = index == 0;
@@ -83,7 +84,7 @@ fn may_sign(certificate: &X509<'_>, below: usize) -> bool {
         return certificate.issuer == certificate.subject;
     }
     let signs = usage(certificate).is_none_or(|usage| usage & SIGNS_CERTIFICATES != 0);
-    signs && max_path_len(certificate).is_some_and(|most| below <= most)
+    signs && max_path_len(certificate).is_some_and(|limit| below <= limit)
 }
 
 /// Returns whether the certificate's key usages allow TLS server authentication.
@@ -99,11 +100,11 @@ fn is_for_servers(certificate: &X509<'_>, is_leaf: bool) -> bool {
 /// Returns whether the certificate is well-formed: it has no unknown critical extension and no
 /// duplicate extension, and a leaf's key usage agrees with its basic constraints.
 fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
-    let signs = usage(certificate).map(|usage| usage & SIGNS_CERTIFICATES != 0);
+    let signs_certificates = usage(certificate).map(|usage| usage & SIGNS_CERTIFICATES != 0);
     let is_unambiguous =
-        !is_leaf || signs.is_none_or(|signs| signs == max_path_len(certificate).is_some());
+        !is_leaf || signs_certificates.is_none_or(|signs| signs == max_path_len(certificate).is_some());
     let ids: Vec<&[u8]> = certificate.extensions().map(|extension| extension.id).collect();
-    let has_duplicate = (1..ids.len()).any(|at| ids[..at].contains(&ids[at]));
+    let has_duplicate = (1..ids.len()).any(|index| ids[..index].contains(&ids[index]));
     // Only a CA may have name constraints, and they must not be empty.
     let constraints = extension(certificate, NAME_CONSTRAINTS)
         .map(|constraints| first_with_tag(constraints, SEQUENCE));
@@ -137,15 +138,16 @@ fn is_known_extension(id: &[u8]) -> bool {
 fn permits(authority: &X509<'_>, certificate: &X509<'_>) -> bool {
     let constraints = extension(authority, NAME_CONSTRAINTS)
         .and_then(|constraints| first_with_tag(constraints, SEQUENCE));
-    let trees = |list: u8, kind: u8| {
-        let lists = elements(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list);
-        let trees = lists.flat_map(|(_, trees)| elements(trees));
-        trees.filter_map(|(_, tree)| elements(tree).next()).filter(move |(tag, _)| *tag == kind)
+    let subtrees = |list_tag: u8, kind: u8| {
+        let lists = elements(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list_tag);
+        let subtrees = lists.flat_map(|(_, subtrees)| elements(subtrees));
+        subtrees.filter_map(|(_, tree)| elements(tree).next()).filter(move |(tag, _)| *tag == kind)
     };
     names::all(certificate).all(|(kind, name)| {
         let is_below = |(_, tree): (u8, &[u8])| names::is_below(kind, name, tree);
-        let permitted: Vec<Option<bool>> = trees(0xa0, kind).map(is_below).collect();
-        let excluded: Vec<Option<bool>> = trees(0xa1, kind).map(is_below).collect();
+        // The tags 0xa0 and 0xa1 mark `permittedSubtrees` and `excludedSubtrees`.
+        let permitted: Vec<Option<bool>> = subtrees(0xa0, kind).map(is_below).collect();
+        let excluded: Vec<Option<bool>> = subtrees(0xa1, kind).map(is_below).collect();
         let is_permitted = permitted.is_empty() || permitted.contains(&Some(true));
         // Reject the name if any constraint can't be evaluated for it (`None`).
         let is_unambiguous = !permitted.contains(&None) && !excluded.contains(&None);

@@ -53,6 +53,7 @@ impl Client<'_> {
         self.connect_with(hello, stream)
     }
 
+    /// Like `connect`, but sends `hello` as the encoded ClientHello.
     pub(super) fn connect_with(
         self,
         hello: Vec<u8>,
@@ -94,22 +95,27 @@ struct Handshake<'c, 's, S> {
 }
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
+    /// Performs a TLS 1.3 or TLS 1.2 handshake, starting with the encoded ClientHello `hello`. The
+    /// version, cipher and certificate are stored in `self.seen` as they arrive, so they are
+    /// available even if the handshake fails.
     fn run(&mut self, hello: Vec<u8>) -> io::Result<TlsSession> {
-        let answer = self.exchange_hellos(hello)?;
-        let hello = server_hello(&answer)?;
-        let (Some(version), Some((name, cipher))) = (hello.version_text(), hello.cipher()) else {
+        let hello_bytes = self.exchange_hellos(hello)?;
+        let hello = server_hello(&hello_bytes)?;
+        let (Some(version), Some((suite_name, cipher))) = (hello.version_text(), hello.cipher()) else {
             return Err(protocol_error(
                 "the server chose a version or cipher that was not offered",
             ));
         };
-        self.seen = Some(Tls { version: version.to_string(), cipher: name, certificate: None });
+        self.seen = Some(Tls { version: version.to_string(), cipher: suite_name, certificate: None });
         if hello.is_downgraded() {
             return Err(protocol_error("a TLS downgrade was detected"));
         }
         if hello.version != VERSION_1_3 {
-            let next = self.message()?;
-            if next[0] == CERTIFICATE {
-                self.inspect_certificate(&next, false);
+            // Before TLS 1.3 the certificate is sent in plaintext, so it can be inspected even if
+            // the version or cipher is unsupported.
+            let next_message = self.message()?;
+            if next_message[0] == CERTIFICATE {
+                self.inspect_certificate(&next_message, false);
             }
             return match cipher {
                 _ if hello.version != VERSION_1_2 => {
@@ -120,20 +126,21 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
             };
         }
         let cipher = cipher.ok_or_else(unusable_cipher)?;
-        let (group, theirs) = hello.share();
-        let Some(shared) = self.client.shared(group, theirs) else {
+        let (group, server_share) = hello.share();
+        let Some(shared) = self.client.shared(group, server_share) else {
             return Err(protocol_error("the server's hello does not match the client's"));
         };
-        let (handshake, master) = secrets(cipher.hash(), &shared);
+        let (handshake_secret, master_secret) = secrets(cipher.hash(), &shared);
         let keys = |secret: &[u8], label, hash: &[u8]| {
             TrafficKeys::new(cipher, derive(cipher.hash(), secret, label, hash))
         };
         let hash = cipher.hash().digest(&self.transcript);
-        self.reading.change_keys(keys(&handshake, "s hs traffic", &hash))?;
-        let mut writing = keys(&handshake, "c hs traffic", &hash);
-        let mut reply = self.read_server_flight(&keys(&handshake, "s hs traffic", &hash))?;
+        self.reading.change_keys(keys(&handshake_secret, "s hs traffic", &hash))?;
+        let mut writing = keys(&handshake_secret, "c hs traffic", &hash);
+        let mut reply = self.read_server_flight(&keys(&handshake_secret, "s hs traffic", &hash))?;
         let hash = cipher.hash().digest(&self.transcript);
-        self.reading.change_keys(keys(&master, "s ap traffic", &hash))?;
+        self.reading.change_keys(keys(&master_secret, "s ap traffic", &hash))?;
+        // The reply is empty unless the server requested a client certificate.
         let may_be_refused = !reply.is_empty();
         self.transcript.extend_from_slice(&reply);
         reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
@@ -144,7 +151,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.stream.write_all(&records)?;
         Ok(TlsSession {
             reading: std::mem::take(&mut self.reading),
-            writing: keys(&master, "c ap traffic", &hash),
+            writing: keys(&master_secret, "c ap traffic", &hash),
             may_be_refused,
         })
     }
@@ -154,18 +161,20 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.stream.write_all(&frame_record([HANDSHAKE, 3, 1], &hello))?;
         self.transcript.clone_from(&hello);
         let first = self.message()?;
-        let retry = server_hello(&first)?;
-        if !retry.is_retry() {
+        let reply = server_hello(&first)?;
+        if !reply.is_retry() {
             return Ok(first);
         }
-        let Some((_, cipher)) = retry.cipher() else {
+        let Some((_, cipher)) = reply.cipher() else {
             return Err(protocol_error("the server chose a cipher that was not offered"));
         };
         let cipher = cipher.ok_or_else(unusable_cipher)?;
+        // After a retry, a hash replaces the first ClientHello in the transcript (RFC 8446, section
+        // 4.4.1).
         let hash = message(MESSAGE_HASH, &cipher.hash().digest(&hello));
-        let (group, _) = retry.share();
+        let (group, _) = reply.share();
         let share = self.client.share(group)?;
-        let hello = self.client.hello((group, &share), retry.cookie);
+        let hello = self.client.hello((group, &share), reply.cookie);
         self.stream.write_all(&frame_record([HANDSHAKE, 3, 3], &hello))?;
         self.transcript = [hash, first, hello].concat();
         let second = self.message()?;
@@ -179,31 +188,34 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
     /// Reads the server's messages up to Finished. Returns the bytes to send in reply: an empty
     /// Certificate message if the server requested a client certificate, and nothing otherwise.
     fn read_server_flight(&mut self, keys: &TrafficKeys) -> io::Result<Vec<u8>> {
-        let mut answer = Vec::new();
+        let mut reply = Vec::new();
         loop {
-            let before = self.transcript.len();
-            let next = self.message()?;
-            match next[0] {
-                CERTIFICATE => self.inspect_certificate(&next, true),
+            // CertificateVerify and Finished cover the transcript up to, but excluding, themselves.
+            let transcript_len = self.transcript.len();
+            let received = self.message()?;
+            match received[0] {
+                CERTIFICATE => self.inspect_certificate(&received, true),
                 CERTIFICATE_VERIFY => {
-                    let hash = keys.cipher.hash().digest(&self.transcript[..before]);
+                    let hash = keys.cipher.hash().digest(&self.transcript[..transcript_len]);
                     let signed = [&[b' '; 64][..], SIGNATURE_CONTEXT, &[0], &hash].concat();
-                    self.verify_signature(&signed, Bytes(&next[4..]), true)?;
+                    self.verify_signature(&signed, Bytes(&received[4..]), true)?;
                 }
                 CERTIFICATE_REQUEST => {
-                    let context = Bytes(&next[4..]).length_prefixed(1).unwrap_or_default();
-                    answer =
+                    let context = Bytes(&received[4..]).length_prefixed(1).unwrap_or_default();
+                    reply =
                         message(CERTIFICATE, &[&[context.len() as u8], context, &[0; 3]].concat());
                 }
+                // `verify_signature` clears the certificate, so if one remains, no
+                // CertificateVerify followed it.
                 FINISHED if self.client.wants_proof && !self.certificate.is_empty() => {
                     return Err(protocol_error(
                         "the server did not prove that it has its certificate's private key",
                     ));
                 }
                 FINISHED
-                    if constant_time_eq(&next[4..], &keys.finished(&self.transcript[..before])) =>
+                    if constant_time_eq(&received[4..], &keys.finished(&self.transcript[..transcript_len])) =>
                 {
-                    return Ok(answer);
+                    return Ok(reply);
                 }
                 FINISHED => return Err(protocol_error("the handshake was modified in transit")),
                 _ => {}
@@ -235,12 +247,12 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         }
         let code = proof.number(2);
         let signature = proof.length_prefixed(2).unwrap_or_default();
-        let scheme = SCHEMES.iter().find(|(known, _)| Some(usize::from(*known)) == code);
+        let scheme = SCHEMES.iter().find(|(scheme_code, _)| Some(usize::from(*scheme_code)) == code);
         let scheme = scheme.filter(|(_, scheme)| !is_tls13 || !matches!(scheme, Scheme::Pkcs1(_)));
-        let own = X509::read(&certificate);
-        let is_valid = own
+        let leaf = X509::read(&certificate);
+        let is_valid = leaf
             .zip(scheme)
-            .and_then(|(own, (_, scheme))| own.verify_signature(*scheme, signed, signature));
+            .and_then(|(leaf, (_, scheme))| leaf.verify_signature(*scheme, signed, signature));
         match is_valid {
             Some(true) => Ok(()),
             Some(false) => {
@@ -292,6 +304,8 @@ impl TlsSession {
                 }
                 Some((_, message)) if message[0] == KEY_UPDATE => {
                     self.reading.update_keys()?;
+                    // The value 1 is `update_requested`: the server asks the client to update its
+                    // keys too (RFC 8446, section 4.6.3).
                     if message[4..] == [1] {
                         let answer = self::message(KEY_UPDATE, &[0]);
                         stream.write_all(&self.writing.seal(HANDSHAKE, &answer))?;

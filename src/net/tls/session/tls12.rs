@@ -22,13 +22,15 @@ const MASTER_LEN: usize = 48;
 const FINISHED_LEN: usize = 12;
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
+    /// Completes a TLS 1.2 handshake after the server's Certificate message: performs the key
+    /// exchange, sends the client's Finished message and verifies the server's.
     pub(super) fn finish_tls12(
         &mut self,
         hello: &ServerHello<'_>,
         cipher: Cipher,
     ) -> io::Result<TlsSession> {
-        let client = self.client.random;
-        let randoms = [&client, hello.random];
+        let client_random = self.client.random;
+        let randoms = [&client_random, hello.random];
         let (shared, reply) = self.exchange(randoms)?;
         self.transcript.extend_from_slice(&reply);
         let messages = hello.is_extended.then_some(&self.transcript[..]);
@@ -38,12 +40,14 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.transcript.extend_from_slice(&finished);
         let expected = message(FINISHED, &secret.finished("server finished", &self.transcript));
         self.reading.pending_keys = Some(reading);
-        let change = frame_record([CHANGE_CIPHER, 3, 3], &[1]);
+        let change_cipher_spec = frame_record([CHANGE_CIPHER, 3, 3], &[1]);
         let finished = writing.seal(HANDSHAKE, &finished);
         self.stream
-            .write_all(&[frame_record([HANDSHAKE, 3, 3], &reply), change, finished].concat())?;
-        let answer = self.expect(FINISHED)?;
-        if self.reading.pending_keys.is_some() || !constant_time_eq(&answer, &expected) {
+            .write_all(&[frame_record([HANDSHAKE, 3, 3], &reply), change_cipher_spec, finished].concat())?;
+        let server_finished = self.expect(FINISHED)?;
+        // If the keys are still pending, the server skipped ChangeCipherSpec and sent its Finished
+        // message unencrypted.
+        if self.reading.pending_keys.is_some() || !constant_time_eq(&server_finished, &expected) {
             return Err(protocol_error("the handshake was modified in transit"));
         }
         Ok(TlsSession {
@@ -58,24 +62,25 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
     fn exchange(&mut self, randoms: [&[u8]; 2]) -> io::Result<(Vec<u8>, Vec<u8>)> {
         let exchange = self.expect(SERVER_KEY_EXCHANGE)?;
         let damaged = || protocol_error("the server's key exchange is damaged");
-        let (group, theirs, proof) = share(&exchange[4..]).ok_or_else(damaged)?;
+        let (group, server_share, proof) = share(&exchange[4..]).ok_or_else(damaged)?;
         let signed = &exchange[4..exchange.len() - proof.0.len()];
         self.verify_signature(&[&randoms.concat(), signed].concat(), proof, false)?;
         let mut next = self.message()?;
-        let mut answer = Vec::new();
+        let mut reply = Vec::new();
         if next[0] == CERTIFICATE_REQUEST {
-            answer = message(CERTIFICATE, &[0; 3]);
+            // This client has no certificate, so it sends an empty list.
+            reply = message(CERTIFICATE, &[0; 3]);
             next = self.message()?;
         }
         if next != [SERVER_HELLO_DONE, 0, 0, 0] {
             return Err(unexpected());
         }
-        self.withheld_certificate = !answer.is_empty();
-        let ours = self.client.share(group)?;
+        self.withheld_certificate = !reply.is_empty();
+        let client_share = self.client.share(group)?;
         let mut exchange = Vec::new();
-        write_length_prefixed(&mut exchange, 1, |out| out.extend(ours));
-        answer.extend(message(CLIENT_KEY_EXCHANGE, &exchange));
-        Ok((self.client.shared(group, theirs).ok_or_else(damaged)?, answer))
+        write_length_prefixed(&mut exchange, 1, |out| out.extend(client_share));
+        reply.extend(message(CLIENT_KEY_EXCHANGE, &exchange));
+        Ok((self.client.shared(group, server_share).ok_or_else(damaged)?, reply))
     }
 
     fn expect(&mut self, kind: u8) -> io::Result<Vec<u8>> {

@@ -117,9 +117,9 @@ impl SendWindow {
     /// Returns whether this reopened a window that was full.
     pub fn acknowledge(&mut self, epoch: Epoch, seq: u64, now: Mono) -> bool {
         let was_full = self.available() == 0;
-        let newest =
+        let last_acknowledged =
             self.batches.iter().rposition(|batch| batch.epoch == epoch && batch.seq <= seq);
-        let Some(index) = newest else {
+        let Some(index) = last_acknowledged else {
             return false;
         };
         let batch = self.batches[index];
@@ -130,9 +130,9 @@ impl SendWindow {
         if round_trip <= PROMPT_ACK {
             self.window = self.window.max(batch.in_flight.saturating_mul(4));
         } else if round_trip > LATE_ACK {
-            let carried =
+            let bytes_per_prompt_ack =
                 u128::from(batch.in_flight) * PROMPT_ACK.as_millis() / round_trip.as_millis();
-            self.window = u64::try_from(carried).unwrap_or(u64::MAX).max(WINDOW_MIN);
+            self.window = u64::try_from(bytes_per_prompt_ack).unwrap_or(u64::MAX).max(WINDOW_MIN);
         }
         was_full && self.available() > 0
     }

@@ -126,12 +126,12 @@ impl Opening {
             Side::Dialler => [our_line, b"\n", their_line, b"\n"].concat(),
             Side::Dialled => [their_line, b"\n", our_line, b"\n"].concat(),
         };
-        let key = self.key.as_ref().map_or([0; 32], Key::link_secret);
-        let session = hmac_sha256(&key, &[&openings[..], &shared].concat());
+        let pre_shared_key = self.key.as_ref().map_or([0; 32], Key::link_secret);
+        let master_secret = hmac_sha256(&pre_shared_key, &[&openings[..], &shared].concat());
         Ok(Secrets {
-            session_secret: derive_key(&session, "key", Side::Dialler),
-            sealer: CipherState::new(derive_key(&session, "lines", self.side)),
-            opener: CipherState::new(derive_key(&session, "lines", self.side.other())),
+            session_secret: derive_key(&master_secret, "key", Side::Dialler),
+            sealer: CipherState::new(derive_key(&master_secret, "lines", self.side)),
+            opener: CipherState::new(derive_key(&master_secret, "lines", self.side.other())),
             own_addr: None,
             opening: self,
             their_public: theirs.public,
@@ -180,9 +180,8 @@ impl Secrets {
         Message::Hello(introduction).line()
     }
 
-    /// Parses the peer's decrypted hello, and verifies its ID, role and name. `ours` is this side's
-    /// role.
-    pub fn verify_hello(&self, line: &[u8], ours: Role) -> Result<ProvenHello, Refusal> {
+    /// Parses the peer's decrypted hello, and verifies its ID, role and name.
+    pub fn verify_hello(&self, line: &[u8], our_role: Role) -> Result<ProvenHello, Refusal> {
         let theirs = match Message::parse(line) {
             Ok(Message::Hello(theirs)) => theirs,
             Ok(Message::Bye { text }) => return Err(Refusal::from_peer(&text)),
@@ -194,12 +193,12 @@ impl Secrets {
             return Err(Refusal::with_reply(format!("the id {id} is not its own")));
         }
         let hello = &theirs.hello;
-        if hello.role == ours {
-            let (this, others) = match ours {
+        if hello.role == our_role {
+            let (this_side, expected_peers) = match our_role {
                 Role::Agent => ("an agent", "managers"),
                 Role::Manager => ("a manager", "agents"),
             };
-            let text = format!("this is {this}: only {others} talk to it, not {ours}s");
+            let text = format!("this is {this_side}: only {expected_peers} talk to it, not {our_role}s");
             return Err(Refusal::with_reply(text));
         }
         let key_owner = self.opening.key.as_ref().and_then(|key| key.agent.as_ref());
