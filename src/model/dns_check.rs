@@ -103,6 +103,7 @@ impl DnsCheck {
         let Some(expected) = self.normalize_answer(answer) else {
             return false;
         };
+        // For MX and SOA records, the expected answer may be just the server's name.
         let server = match self.record_type {
             RecordType::Mx => record.split(' ').nth(1),
             RecordType::Soa => record.split(' ').next(),

@@ -119,7 +119,7 @@ impl PayloadFormat {
     /// Checks that `url` has the path and parameters that the service requires. The error names the
     /// missing part and gives an example.
     pub fn check(&self, url: &HttpUrl) -> Result<(), String> {
-        let (parts, example) = match self {
+        let (required_parts, example) = match self {
             PayloadFormat::Telegram => (
                 ["/sendMessage", "chat_id="],
                 "https://api.telegram.org/bot<token>/sendMessage?chat_id=<id>",
@@ -133,7 +133,7 @@ impl PayloadFormat {
             }
             _ => return Ok(()),
         };
-        match parts.iter().find(|part| !url.target.contains(**part)) {
+        match required_parts.iter().find(|part| !url.target.contains(**part)) {
             Some(part) => Err(format!("{part} is missing: expected a URL such as {example}")),
             None => Ok(()),
         }

@@ -17,22 +17,22 @@ use crate::model::{CheckKind, RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 impl Entry for Target {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let terms = Arc::make_mut(&mut self.terms);
+        let settings = Arc::make_mut(&mut self.terms);
         keys.require(&["name", "address", "interval_ms", "timeout_ms", "retries"]);
         keys.name(&mut self.name);
-        address_key(keys, &mut self.address, &mut terms.kind);
-        answer_key(keys, &mut terms.kind);
-        if let CheckKind::Heartbeat(heartbeat) = &mut terms.kind {
+        address_key(keys, &mut self.address, &mut settings.kind);
+        answer_key(keys, &mut settings.kind);
+        if let CheckKind::Heartbeat(heartbeat) = &mut settings.kind {
             keys.millis("grace_ms", &mut heartbeat.grace, GRACE);
             keys.text::<SecretHash>("secret_hash", &mut heartbeat.secret_hash, "a hash in quotes");
         }
-        keys.millis("interval_ms", &mut terms.interval, INTERVAL);
-        keys.millis("timeout_ms", &mut terms.timeout, TIMEOUT);
-        keys.number("retries", &mut terms.retries, RETRIES);
-        port_keys(keys, &mut terms.family, &mut terms.want);
-        keys.key("script", &mut terms.script, read_script, script_json);
-        http_key(keys, &mut terms.kind);
-        let Recheck { after, times } = &mut terms.recheck;
+        keys.millis("interval_ms", &mut settings.interval, INTERVAL);
+        keys.millis("timeout_ms", &mut settings.timeout, TIMEOUT);
+        keys.number("retries", &mut settings.retries, RETRIES);
+        port_keys(keys, &mut settings.family, &mut settings.want);
+        keys.key("script", &mut settings.script, read_script, script_json);
+        http_key(keys, &mut settings.kind);
+        let Recheck { after, times } = &mut settings.recheck;
         keys.millis("recheck_ms", after, INTERVAL);
         keys.number("rechecks", times, 1..=RESULTS_MAX - 1);
     }

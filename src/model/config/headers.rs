@@ -19,12 +19,12 @@ impl Keys<'_, '_> {
     }
 }
 
-/// Reads a JSON object of HTTP headers, converting each name and value with `new`. Error messages
-/// never include a header's value.
+/// Reads a JSON object of HTTP headers, converting each name and value with `make_header`. Invalid
+/// and duplicate headers are reported and skipped. Error messages never include a header's value.
 pub(super) fn read_headers<T>(
     cx: &mut ParseContext<'_, '_>,
     count_max: usize,
-    new: fn(&str, &str) -> Result<T, String>,
+    make_header: fn(&str, &str) -> Result<T, String>,
 ) -> Option<Vec<T>> {
     let Some(members) = cx.value.object() else {
         cx.problem("expected an object such as { \"X-Api-Key\": \"${API_KEY}\" }");
@@ -40,7 +40,7 @@ pub(super) fn read_headers<T>(
         let is_repeated = members[..index].iter().any(|other| other.key.eq_ignore_ascii_case(key));
         let header = match value.str() {
             _ if is_repeated => Err("this header is given twice; remove one".to_string()),
-            Some(value) => new(key, &value),
+            Some(value) => make_header(key, &value),
             None => Err("expected a value in quotes".to_string()),
         };
         match header {

@@ -548,8 +548,8 @@ pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, Str
     // error. Of the rest, prefer a validation error to a type mismatch ("expected ..."), because it
     // is more informative.
     let errors = &errors[1..];
-    let violation = errors.iter().find(|error| !error.starts_with("expected"));
-    Err(violation.unwrap_or(&errors[0]).clone())
+    let validation_error = errors.iter().find(|error| !error.starts_with("expected"));
+    Err(validation_error.unwrap_or(&errors[0]).clone())
 }
 
 /// Returns the JSON values that a user's input could mean, in the order in which to try them: raw

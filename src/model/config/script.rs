@@ -48,6 +48,7 @@ pub enum TlsMode {
 }
 
 impl Exchange {
+    /// Parses or serializes the keys `tls`, `server_name`, `cert` and `script`.
     pub fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("start with TLS, or upgrade with STARTTLS");
         keys.key("tls", &mut self.tls, read_tls, write_tls);

@@ -74,9 +74,9 @@ impl ExportRule {
                 count += 1;
             }
             Body::Summary { of: summaries, .. } => {
-                for sums in summaries {
-                    let Some(tags) = tags(&sums.target, sums.from) else { continue };
-                    for (at, us) in sums.results() {
+                for summary in summaries {
+                    let Some(tags) = tags(&summary.target, summary.from) else { continue };
+                    for (at, us) in summary.results() {
                         write_line(out, &tags, manager_time(at), us, None);
                         count += 1;
                     }
@@ -101,6 +101,7 @@ fn write_line(out: &mut String, tags: &str, at: Wall, us: u64, sample: Option<&S
     if let Some(failure) = failure {
         let _ = write!(out, ",why=\"{}\"", failure.why.as_str());
     }
+    // The line protocol expects nanoseconds, and `at` is in milliseconds.
     let _ = writeln!(out, " {}000000", at.0);
 }
 

@@ -215,13 +215,13 @@ pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
     let bytes = encoding::normalize(bytes);
     let text = std::str::from_utf8(&bytes).map_err(|_| "not text".to_string())?;
     let mut keys: Vec<Key> = Vec::new();
-    for (number, line) in (1..).zip(text.lines().map(str::trim_end)) {
+    for (line_number, line) in (1..).zip(text.lines().map(str::trim_end)) {
         if line.is_empty() {
             continue;
         }
-        let key: Key = line.parse().map_err(|text: String| format!("line {number}: {text}"))?;
-        if keys.iter().any(|k| k.id() == key.id()) {
-            return Err(format!("line {number}: the same key again"));
+        let key: Key = line.parse().map_err(|text: String| format!("line {line_number}: {text}"))?;
+        if keys.iter().any(|other| other.id() == key.id()) {
+            return Err(format!("line {line_number}: the same key again"));
         }
         keys.push(key);
     }

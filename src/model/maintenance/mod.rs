@@ -47,6 +47,7 @@ impl Pattern {
         Pattern::glob_matches(&self.0, name)
     }
 
+    /// Returns whether all of `name` matches `glob`, in which `*` matches zero or more characters.
     fn glob_matches(glob: &str, name: &str) -> bool {
         let mut parts = glob.split('*');
         let first = parts.next().unwrap_or_default();
@@ -158,6 +159,7 @@ impl Weekly {
         // Start the search on a Monday at least four days before `at`. The margin allows for an
         // earlier occurrence that is still in progress, and for the time zone's offset from UTC.
         let monday = (at.0.saturating_sub(MONDAY_MS + 4 * DAY_MS)) / WEEK_MS * WEEK_MS + MONDAY_MS;
+        // That Monday is less than 11 days before `at`, so three weeks include the next occurrence.
         for day in 0..21 {
             if self.days >> (day % 7) & 1 == 0 {
                 continue;

@@ -37,6 +37,8 @@ pub struct Tally {
 object_fields!(Tally: answers, failures, answers_us, phases, phases_us, late_us, retransmits, skipped, last_ms; tls);
 
 impl Tally {
+    /// Adds one probe result to the counters. If the result has TLS details, they replace the
+    /// stored ones.
     pub fn add(&mut self, sample: &Sample) {
         match &sample.failure {
             Some(failure) => self.failures[failure.why as usize] += 1,
@@ -60,9 +62,9 @@ impl Tally {
 
     /// Adds the probes in a summary record to the counters. A summary holds only statistics, so
     /// approximate individual results are reconstructed from them, in the same way as for reports.
-    pub fn add_summary(&mut self, sums: &TargetSummary) {
-        sums.results().for_each(|(_, us)| self.add_success(us));
-        self.last_ms = self.last_ms.max(sums.to.0);
+    pub fn add_summary(&mut self, summary: &TargetSummary) {
+        summary.results().for_each(|(_, us)| self.add_success(us));
+        self.last_ms = self.last_ms.max(summary.to.0);
     }
 
     fn add_success(&mut self, us: u64) {
@@ -80,6 +82,8 @@ impl Tally {
         self.skipped.iter().sum()
     }
 
+    /// Returns the metrics for failures, skipped probes, retransmissions and the time of the latest
+    /// probe. The histogram, summaries and TLS metrics are written separately.
     fn metrics(&self) -> Vec<Metric<'_>> {
         let failures = FailureKind::ALL
             .iter()
@@ -90,14 +94,14 @@ impl Tally {
             .zip(self.skipped)
             .filter(|(_, count)| *count > 0)
             .map(|(reason, count)| (Some(("reason", reason.as_str())), count as f64));
-        let last = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
-        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, which suggests a lost SYN, and ping or DNS requests that were lost before one was answered.";
-        let latest = "tcpmon_probe_last_timestamp_seconds gauge Start time of the latest probe, by the agent's clock.";
+        let latest_seconds = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
+        let retransmits_header = "tcpmon_probe_retransmits counter Connections that took a second or more, which suggests a lost SYN, and ping or DNS requests that were lost before one was answered.";
+        let latest_header = "tcpmon_probe_last_timestamp_seconds gauge Start time of the latest probe, by the agent's clock.";
         vec![
             ("tcpmon_probe_failures counter Probes that failed, by reason.", failures.collect()),
             ("tcpmon_probe_skipped counter Probes skipped, by reason.", skipped.collect()),
-            (retransmits, one(Some(self.retransmits as f64))),
-            (latest, one(last)),
+            (retransmits_header, one(Some(self.retransmits as f64))),
+            (latest_header, one(latest_seconds)),
         ]
     }
 
@@ -143,13 +147,13 @@ fn expiry_seconds(certificate: &Certificate) -> f64 {
 pub fn tls_metrics(tls: &Tls) -> Vec<Metric<'_>> {
     let presented = tls.certificate.as_ref();
     let trusted = presented.filter(|certificate| certificate.trust == Some(Trust::Trusted));
-    let earliest = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
-    let last = "probe_ssl_last_chain_expiry_timestamp_seconds gauge Expiry of the certificate chain if a trusted CA has signed it, in Unix time.";
+    let earliest_expiry_header = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
+    let chain_expiry_header = "probe_ssl_last_chain_expiry_timestamp_seconds gauge Expiry of the certificate chain if a trusted CA has signed it, in Unix time.";
     let version = ("version", &*tls.version);
     let cipher = ("cipher", &*tls.cipher);
     vec![
-        (earliest, one(presented.map(expiry_seconds))),
-        (last, one(trusted.map(expiry_seconds))),
+        (earliest_expiry_header, one(presented.map(expiry_seconds))),
+        (chain_expiry_header, one(trusted.map(expiry_seconds))),
         ("probe_tls_version_info gauge The TLS version.", vec![(Some(version), 1.0)]),
         ("probe_tls_cipher_info gauge The cipher suite.", vec![(Some(cipher), 1.0)]),
     ]

@@ -9,7 +9,7 @@ use crate::model::record::Body;
 use crate::model::{Phases, Sample, Wall};
 
 /// Parses a line with a verified checksum. Returns `None` if the line needs the general parser.
-pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
+pub(super) fn read(line: &[u8], parse_name: &mut NameParser<'_>) -> Option<Record> {
     let rest = &mut line.strip_prefix(b"{")?;
     let seq = number(rest, br#""seq":"#, SEQ_MAX)?;
     let at = Wall(number(rest, br#""at":"#, Wall::LAST.0)?);
@@ -30,11 +30,12 @@ pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
     };
     // Skip the IP version, because the address implies it.
     number(rest, br#""family":"#, 6);
+    // Only the checksum may remain. Any other key needs the general parser.
     if rest.len() != CHECKSUM_LEN {
         return None;
     }
     let sample = Sample {
-        target: names(target).ok()?,
+        target: parse_name(target).ok()?,
         at,
         us,
         phases,

@@ -168,7 +168,7 @@ impl Record {
             | Body::Skip { target, .. }
             | Body::Note { target, .. } => is_selected(target),
             Body::Summary { of: summaries, .. } => {
-                summaries.retain(|sums| is_selected(&sums.target));
+                summaries.retain(|summary| is_selected(&summary.target));
                 true
             }
             Body::Start { .. } | Body::Clock { .. } | Body::Path { .. } | Body::Gap { .. } => true,
@@ -269,6 +269,8 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
     };
 }
 
+/// Writes the members of a probe result, omitting those with default values. The parser in
+/// `fast_parse` relies on the order of the keys.
 fn write_result(o: &mut json::Object<'_>, sample: &Sample) {
     o.str("target", sample.target.as_str()).field("ok", &sample.ok()).u64("us", sample.us);
     for (key, us) in phase_keys(&sample.phases) {
@@ -364,14 +366,14 @@ pub fn extract_checksum(line: &[u8]) -> String {
 type NameParser<'n> = dyn FnMut(&[u8]) -> Result<Name, String> + 'n;
 
 /// Parses any record with the general JSON parser. Does not verify the checksum.
-fn parse_json(line: &[u8], names: &mut NameParser<'_>) -> Result<Record, String> {
+fn parse_json(line: &[u8], parse_name: &mut NameParser<'_>) -> Result<Record, String> {
     let record = json::parse(line).map_err(|error| error.to_string())?;
     let fields = record.object().unwrap_or_default();
     let seq = at_most("seq", read_member(&fields, "seq")?, SEQ_MAX)?;
     let at = Wall(at_most("at", read_member(&fields, "at")?, Wall::LAST.0)?);
 
     let is_event = fields.iter().any(|field| field.key == "event");
-    let body = if is_event { parse_event(&record)? } else { parse_result(at, &fields, names)? };
+    let body = if is_event { parse_event(&record)? } else { parse_result(at, &fields, parse_name)? };
     if body.first().is_some_and(|first| first == 0 || first > seq) {
         return Err("invalid sequence number range".to_string());
     }
@@ -386,10 +388,12 @@ fn optional_address(fields: &[Member<'_>], key: &str) -> Result<Option<Box<Socke
     Ok(Some(Box::new(address)))
 }
 
+/// Parses the body of a probe result that started at `at`, and checks its values against the record
+/// limits. `parse_name` converts the target's name, which lets the caller intern it.
 fn parse_result(
     at: Wall,
     fields: &[Member<'_>],
-    names: &mut NameParser<'_>,
+    parse_name: &mut NameParser<'_>,
 ) -> Result<Body, String> {
     let number = |key: &str, max: u64| at_most(key, read_member::<Option<u64>>(fields, key)?, max);
     let failure = if read_member(fields, "ok")? {
@@ -407,7 +411,7 @@ fn parse_result(
         close: number("close_us", US_MAX)?,
     };
     Ok(Body::Result(Sample {
-        target: names(read_member::<String>(fields, "target")?.as_bytes())?,
+        target: parse_name(read_member::<String>(fields, "target")?.as_bytes())?,
         at,
         us: number("us", US_MAX)?.ok_or("us is missing")?,
         phases,
@@ -430,6 +434,8 @@ fn parse_event(value: &Value<'_>) -> Result<Body, String> {
         "clock" => {
             let boot = text("boot")?;
             let up_ms = number("up_ms", Wall::LAST.0)?;
+            // Path changes and notes are written as `clock` events with extra keys, because older
+            // managers reject unknown event types.
             match value.field("path")? {
                 Some(path) => Body::Path { boot, up_ms, path },
                 None if value.get("note").is_some() => {

@@ -25,21 +25,22 @@ pub struct TargetSummary {
 const P95_EVERY: u64 = 20;
 
 impl TargetSummary {
-    /// Computes the statistics of `(start time, latency)` pairs. Panics if `results` is empty.
+    /// Computes the statistics of `(start time, latency in microseconds)` pairs, which must be
+    /// ordered oldest first. Panics if `results` is empty.
     pub fn from_results(target: Name, results: &[(Wall, u64)]) -> TargetSummary {
-        let mut us: Vec<u64> = results.iter().map(|result| result.1).collect();
-        us.sort_unstable();
-        let count = us.len();
-        let sum: u128 = us.iter().map(|us| u128::from(*us)).sum();
+        let mut latencies: Vec<u64> = results.iter().map(|result| result.1).collect();
+        latencies.sort_unstable();
+        let count = latencies.len();
+        let sum: u128 = latencies.iter().map(|us| u128::from(*us)).sum();
         TargetSummary {
             target,
             count: count as u64,
             from: results[0].0,
             to: results[count - 1].0,
-            min_us: us[0],
+            min_us: latencies[0],
             mean_us: u64::try_from(sum / count as u128).unwrap_or(u64::MAX),
-            max_us: us[count - 1],
-            p95_us: us[(count * 95).div_ceil(100) - 1],
+            max_us: latencies[count - 1],
+            p95_us: latencies[(count * 95).div_ceil(100) - 1],
         }
     }
 
@@ -93,7 +94,7 @@ object_fields!(TargetSummary: target, count, from, to, min_us, mean_us, max_us <
 pub(super) fn read(summary: &Value<'_>) -> Result<Vec<TargetSummary>, String> {
     let rows: Vec<TargetSummary> = summary.field("of")?;
     rows.iter().try_for_each(TargetSummary::validate)?;
-    let results = rows.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
+    let results = rows.iter().fold(0u64, |sum, row| sum.saturating_add(row.count));
     if rows.len() > SUMMARY_TARGETS_MAX || results > SUMMARY_RESULTS_MAX {
         return Err(format!(
             "the summary has more than {SUMMARY_TARGETS_MAX} rows or a total count above {SUMMARY_RESULTS_MAX}"
@@ -119,21 +120,21 @@ impl Iterator for ReconstructedResults {
     type Item = (Wall, u64);
 
     fn next(&mut self) -> Option<(Wall, u64)> {
-        let i = self.next;
-        if i == self.count {
+        let index = self.next;
+        if index == self.count {
             return None;
         }
         self.next += 1;
-        let us = if i == self.count - 1 {
+        let us = if index == self.count - 1 {
             self.max_us
-        } else if i == 0 {
+        } else if index == 0 {
             self.min_us
-        } else if i % P95_EVERY == 0 {
+        } else if index % P95_EVERY == 0 {
             self.p95_us
         } else {
             self.typical_us
         };
-        let offset_ms = self.span_ms * i / (self.count - 1).max(1);
+        let offset_ms = self.span_ms * index / (self.count - 1).max(1);
         Some((Wall(self.from.0 + offset_ms), us))
     }
 }

@@ -186,20 +186,22 @@ fn redis() -> Dialogue {
 /// login is needed because the server counts connections that close without logging in, and
 /// eventually blocks the client's host (`max_connect_errors`).
 fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
-    let login_number = if is_upgraded { 2 } else { 1 };
-    let reply_number = login_number + 1;
+    // MySQL numbers the packets of a handshake. The greeting is 0, and a request for TLS takes
+    // number 1.
+    let login_seq = if is_upgraded { 2 } else { 1 };
+    let reply_seq = login_seq + 1;
     let reply = Expect {
         // Accept any of these replies: success, a switch to another authentication method, or an
         // error such as "Access denied".
-        anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
+        anywhere: patterns(&[[reply_seq, 0xff], [reply_seq, 0xfe], [reply_seq, 0]]),
         // Fail on these errors, which the server reports only in reply to the login. Each pattern
         // includes the packet length, because reject patterns are anchored at the start of the
         // reply. The lengths assume English error messages.
         reject: patterns(&[
             // 1040: Too many connections
-            [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
+            [29, 0, 0, reply_seq, 0xff, 0x10, 0x04],
             // MySQL error 1053: "Server shutdown in progress".
-            [36, 0, 0, reply_number, 0xff, 0x1d, 0x04],
+            [36, 0, 0, reply_seq, 0xff, 0x1d, 0x04],
         ]),
         start: Vec::new(),
     };
@@ -207,11 +209,11 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         greeting: vec![contains(&["\x00\x0a"], &[])],
         upgrade: Some(vec![send(&mysql_starttls())]),
         session: vec![
-            send(&mysql_packet(login_number, &mysql_login(user, is_upgraded))),
+            send(&mysql_packet(login_seq, &mysql_login(user, is_upgraded))),
             Step::Expect(reply),
             // Send an empty password. Only old agents run this step; newer ones instead answer
             // according to the authentication method that the server requests.
-            send(&mysql_packet(login_number + 2, &[])),
+            send(&mysql_packet(login_seq + 2, &[])),
         ],
     }
 }

@@ -122,8 +122,8 @@ impl<const N: usize> Bars<N> {
 
         let (_, bars_max) = series.size();
         let mut bars = self.decode();
-        let new_bars = number.saturating_sub(self.number).min(bars_max as u32);
-        bars.splice(..0, (0..new_bars).map(|_| [0; N]));
+        let new_bar_count = number.saturating_sub(self.number).min(bars_max as u32);
+        bars.splice(..0, (0..new_bar_count).map(|_| [0; N]));
         self.number = self.number.max(number);
 
         let index = (self.number - number) as usize;
@@ -216,10 +216,14 @@ struct Latencies {
 }
 
 impl Latencies {
+    /// Adds a latency in microseconds to the sample of the chart's newest bar. If `at` is in a
+    /// later bar, the current bar's median is finalized first. A latency for an earlier bar is
+    /// dropped.
     fn add(&mut self, series: Series, at: Wall, us: u64) {
         let number = series.number(at);
         if number > self.medians.number {
             self.medians.newest = self.median();
+            // Advance to the new bar, leaving it empty.
             self.medians.update(series, at, |_| {});
             self.len = 0;
             self.halved = 0;
@@ -238,6 +242,7 @@ impl Latencies {
             self.len /= 2;
             self.halved += 1;
         }
+        // Bucket 0 means that no probe succeeded, so record at least 1 µs.
         self.sample[usize::from(self.len)] = bucket_of(us.max(1));
         self.len += 1;
     }

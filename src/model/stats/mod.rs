@@ -57,13 +57,15 @@ impl Histogram {
         self.count += 1;
     }
 
+    /// Adds `count` to a bucket, growing the range of stored buckets if necessary. The caller must
+    /// update the total count, minimum and maximum.
     fn add_to(&mut self, bucket: u16, count: u64) {
         if self.buckets.is_empty() {
             self.first = bucket;
         }
-        let before = self.first.saturating_sub(bucket);
-        if before > 0 {
-            self.buckets.splice(..0, std::iter::repeat_n(0, before.into()));
+        let missing_below = self.first.saturating_sub(bucket);
+        if missing_below > 0 {
+            self.buckets.splice(..0, std::iter::repeat_n(0, missing_below.into()));
             self.first = bucket;
         }
         let index = usize::from(bucket - self.first);
@@ -110,10 +112,10 @@ impl Histogram {
             return Some(self.max_us);
         }
 
-        let mut seen = 0;
+        let mut cumulative = 0;
         for (us, count) in self.counts() {
-            seen += count;
-            if seen >= rank {
+            cumulative += count;
+            if cumulative >= rank {
                 return Some(us.clamp(self.min_us, self.max_us));
             }
         }

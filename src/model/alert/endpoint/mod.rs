@@ -98,6 +98,8 @@ impl<T: ServerUrl> FromStr for UrlTemplate<T> {
         } else {
             let literal = template.expand(&|_| None).map_err(|missing| missing.to_string())?;
             let endpoint: Endpoint<T> = literal.expose().parse()?;
+            // Store the URL in normalized form, unless that would lose its credentials or the
+            // escaping of a literal `${`.
             if endpoint.credentials.is_none() && !text.contains("${") {
                 template = endpoint.url.to_string().parse()?;
             }

@@ -64,6 +64,7 @@ impl MailSettings {
         let endpoint = self.server.resolve(environment)?;
         let mut login = endpoint.credentials;
         self.check_login(login.as_ref()).map_err(|reason| self.server.describe_invalid(reason))?;
+        // An empty user name means that there is no login.
         login.take_if(|login| login.user == Secret::default());
         if let (Some(login), Some(password)) = (&mut login, &self.password) {
             login.password = password.expand(environment).map_err(|missing| missing.to_string())?;

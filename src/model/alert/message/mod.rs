@@ -58,7 +58,7 @@ impl Notification {
         if self.test {
             return format!("test of alert {} by {}", self.alert, self.manager);
         }
-        let mut states: Vec<(&str, Vec<&str>)> = Vec::new();
+        let mut names_by_state: Vec<(&str, Vec<&str>)> = Vec::new();
         for event in &self.events {
             let state = match event.subject {
                 Subject::Certificate(_) => "certificate",
@@ -68,13 +68,13 @@ impl Notification {
                 _ => event.is.condition.display_name(&event.subject),
             };
             let name = event.subject.name().as_str();
-            match states.iter_mut().find(|(known, _)| *known == state) {
+            match names_by_state.iter_mut().find(|(other_state, _)| *other_state == state) {
                 Some((_, names)) => names.push(name),
-                None => states.push((state, vec![name])),
+                None => names_by_state.push((state, vec![name])),
             }
         }
         let mut parts = Vec::new();
-        for (state, names) in &states {
+        for (state, names) in &names_by_state {
             parts.push(format!("{} {state}", text::format_list(names, NAMES_MAX)));
         }
         text::escape(&parts.join("; ")).into_owned()
@@ -141,9 +141,9 @@ fn read_condition(event: &Value<'_>, key: &str) -> Result<Condition, String> {
 impl Field for AlertEvent {
     fn read(value: &Value<'_>) -> Result<AlertEvent, String> {
         let since: Wall = value.field("since")?;
-        let lasted: Option<u64> = value.field("lasted_ms")?;
+        let lasted_ms: Option<u64> = value.field("lasted_ms")?;
         let uncounted_ms = value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default();
-        let elapsed_ms = lasted.unwrap_or_default().saturating_add(uncounted_ms);
+        let elapsed_ms = lasted_ms.unwrap_or_default().saturating_add(uncounted_ms);
         let began = since.before(Duration::from_millis(elapsed_ms));
         Ok(AlertEvent {
             change: Change {
@@ -165,6 +165,7 @@ impl Field for AlertEvent {
     }
 
     fn write(&self, out: &mut String) {
+        // Certificate and location events use the key `target`; their `kind` tells them apart.
         let key = match &self.subject {
             Subject::Certificate(_) | Subject::Locations(_) => "target",
             subject => subject.key(),

@@ -135,6 +135,8 @@ impl Field for Capabilities {
     }
 }
 
+/// Downgrades the targets that need a `missing` capability, and omits those that can't be
+/// downgraded. Returns the targets to send to the agent, and the limitations to report to users.
 fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
     let mut limitations = Limitations::default();
     if missing.is_empty() {
@@ -182,7 +184,7 @@ impl Limitations {
     }
 
     /// Describes which targets an agent can't check as configured, and how to fix that. The text
-    /// completes the sentence "agent NAME ...".
+    /// completes the sentence "agent NAME ...". Returns `None` if there are no limitations.
     pub(crate) fn describe(&self) -> Option<String> {
         let mut withheld = Vec::new();
         let mut problems = Vec::new();

@@ -19,9 +19,11 @@ type Entries = BTreeMap<String, Vec<[String; 3]>>;
 
 impl Fleet {
     /// Returns one line for each entry that was added, changed or removed since `before`, such as
-    /// `c3-nas: interval 10s → 1m`.
+    /// `c3-nas: interval 10s → 1m`. Changes beyond `LINES_MAX` are only counted, in a final line.
     pub fn changes_since(&self, before: &Fleet) -> Vec<String> {
         let mut old_entries = before.entries_to_compare(self);
+        // File renamed targets under their new names, so that they are reported as changed rather
+        // than as removed and added.
         let mut renamed = Vec::new();
         for target in &before.targets {
             let name = self.catalogue.current_name(&target.name, before.catalogue.stamp());

@@ -207,12 +207,12 @@ impl Fleet {
             }
         }
 
-        let is_closed =
+        let groups_have_own_agents =
             !selects_by_name && targets.iter().all(|target| target.group_agents.is_some());
         Selection {
             targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
             excluded_agents,
-            allowed_agents: is_closed.then_some(selected_agents),
+            allowed_agents: groups_have_own_agents.then_some(selected_agents),
             patterns: patterns.to_vec(),
         }
     }

@@ -118,7 +118,7 @@ impl FromStr for FleetTarget {
         else {
             return Err("expected one target, not several".to_string());
         };
-        let (address, exchange) = service.endpoint.map_err(|lack| match lack {
+        let (address, exchange) = service.endpoint.map_err(|skip_reason| match skip_reason {
             SkipReason::Unsupported(NO_PORT) => suggest_ping(&service.text),
             SkipReason::Unsupported(reason) => format!("it {reason}"),
             SkipReason::Unparsable(expected) => expected,
@@ -182,18 +182,18 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
         }
 
         let row = inherit_host(line, &previous_row, header);
-        let found = parse_row(&row, header);
+        let row_services = parse_row(&row, header);
         previous_row = row;
 
         // Ignore an unparsable line if it is probably prose outside a table, or a table header in a
         // language that we don't recognize.
         let is_unparsable =
-            found.iter().any(|row| matches!(row.endpoint, Err(SkipReason::Unparsable(_))));
+            row_services.iter().any(|service| matches!(service.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);
         if !is_prose {
-            services.extend(found);
+            services.extend(row_services);
         }
     }
     services
@@ -551,13 +551,13 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
     let mut services = Vec::new();
     for host in hosts_in_cell(host_cell) {
         for port in &ports {
-            let found = match host {
+            let parsed = match host {
                 None if cells.is_empty() => Err(SkipReason::Unparsable(parse_error(line))),
                 None => Err(SkipReason::Unsupported("has no host")),
                 Some(_) if is_blocked => Err(SkipReason::Unsupported("is blocked")),
                 Some(host) => to_endpoint(host, *port),
             };
-            let text = match (host, &found) {
+            let text = match (host, &parsed) {
                 (Some(host), Err(SkipReason::Unsupported(_))) => host,
                 _ => line,
             };
@@ -566,7 +566,7 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
                 names: names.clone(),
                 is_named: false,
                 group: None,
-                endpoint: found,
+                endpoint: parsed,
             });
         }
     }
@@ -581,7 +581,8 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
     find_protocol(&short_texts.join(" "))
 }
 
-/// Converts a host and a port into a target address and the settings for probing it.
+/// Converts a host and a port into a target address and the settings for probing it. A well-known
+/// UDP port is rejected unless the row names another protocol for it.
 fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
     // Use a non-TCP address such as `ping://HOST` as it is, ignoring any protocol mentioned
     // elsewhere in the row.

@@ -202,12 +202,12 @@ impl Fleet {
     /// # Errors
     ///
     /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
-    /// there is no other.
+    /// there is no other. In the latter case, the fleet has already been modified.
     pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
-        let orphans = self.probed_only_by(name);
-        if !orphans.is_empty() {
-            let orphans = orphans.join(", ");
-            return Err(format!("only {name} probes {orphans}: change their \"agents\" first"));
+        let dependents = self.probed_only_by(name);
+        if !dependents.is_empty() {
+            let dependents = dependents.join(", ");
+            return Err(format!("only {name} probes {dependents}: change their \"agents\" first"));
         }
 
         for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {
@@ -218,9 +218,9 @@ impl Fleet {
         }
 
         self.agents.retain(|agent| !agent.is_implied);
-        let count = self.agents.len();
+        let count_before = self.agents.len();
         self.agents.retain(|agent| agent.name != *name);
-        let existed = self.agents.len() < count;
+        let existed = self.agents.len() < count_before;
         if existed && self.agents.is_empty() {
             if name.as_str() == BUILT_IN {
                 return Err(format!(
@@ -262,6 +262,8 @@ impl Fleet {
         self.resolved_in(target, &|_| None)
     }
 
+    /// Converts a target to the form that is sent to agents, with all defaults filled in and its
+    /// variables expanded from `environment`. The timeout is capped at the interval.
     fn resolved_in(&self, target: &FleetTarget, environment: Environment<'_>) -> Target {
         let settings = self.settings_of(target);
         let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);

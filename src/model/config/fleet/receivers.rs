@@ -67,6 +67,7 @@ impl MethodKeys {
         }
     }
 
+    /// Parses or serializes the keys of all delivery methods.
     fn visit(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("the program to run, and its arguments");
         keys.string_list::<String>("run", &mut self.run, RUN_ARGS_MAX, "text in quotes");
@@ -95,6 +96,8 @@ impl MethodKeys {
         keys.text::<CertRule>("cert", &mut self.cert, "\"warn\", \"required\" or \"trusted\"");
     }
 
+    /// Builds the delivery method from the keys. Conflicting or missing keys are not an error here,
+    /// because they are reported when the receiver is validated.
     fn into_method(self) -> DeliveryMethod {
         if let Some(url) = self.webhook {
             return DeliveryMethod::Webhook { url, body: self.body };
@@ -224,6 +227,8 @@ fn check_method_keys(object: &mut ParseContext<'_, '_>) {
     }
 }
 
+/// Reports an e-mail receiver's missing sender or recipients, and an incomplete or ambiguous login.
+/// A login in a URL that contains environment variables is not checked.
 fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
     for key in ["from", "to"] {
         if object.value.get(key).is_none() {

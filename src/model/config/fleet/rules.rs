@@ -52,14 +52,14 @@ impl Fleet {
         }
         let resolved = self.resolved(target);
         let rules = self.rules_of(target);
-        let recheck = resolved.recheck.after;
+        let recheck_interval = resolved.recheck.after;
         let settings = Settings {
             interval: Some(resolved.interval),
             timeout: Some(resolved.timeout),
             retries: Some(resolved.retries),
             down_after: Some(rules.down_after),
             up_after: Some(rules.up_after),
-            retry_interval: Some(if recheck.is_zero() { resolved.interval } else { recheck }),
+            retry_interval: Some(if recheck_interval.is_zero() { resolved.interval } else { recheck_interval }),
             down_when: Some(rules.down_when),
             cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
             ..self.settings_of(target)

@@ -70,11 +70,11 @@ pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
     if is_known {
         return None;
     }
-    let known = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);
+    let supported = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);
     // Check for swapped letters separately. A swap counts as two edits, which exceeds the edit
     // distance allowed for a short word.
     let is_swapped = |name: &&str| sorted_bytes(name) == sorted_bytes(&scheme);
-    let similar = known.clone().find(is_swapped).or_else(|| closest_match(&scheme, known))?;
+    let similar = supported.clone().find(is_swapped).or_else(|| closest_match(&scheme, supported))?;
     Some(format!(
         "{scheme}:// would only check that the port is open: did you mean {similar}://? If not, write HOST:PORT"
     ))
@@ -113,7 +113,8 @@ fn scheme_defaults(name: &str) -> SchemeDefaults {
     SchemeDefaults::default()
 }
 
-/// Parses `HOST:PORT` or a URL.
+/// Parses `HOST:PORT` or a URL. Returns the address, and the TLS settings and script that the URL
+/// implies.
 pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     let Some((scheme, rest)) = text.split_once("://") else {
         return Ok((text.parse()?, Exchange::default()));
@@ -221,6 +222,8 @@ pub(super) fn protect_passwords(text: &str) -> String {
     protected
 }
 
+/// Percent-encodes the password of the URL in `word`. Returns `None` if `word` doesn't appear to
+/// contain a URL with a password.
 fn protect_password(word: &str) -> Option<String> {
     const SEPARATORS: [char; 3] = [',', ';', '|'];
     let url = split_user_info(word)?;

@@ -74,7 +74,7 @@ impl Entry for FleetTarget {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let has_period = self.kind.is_heartbeat() || keys.given("heartbeat").is_some();
         keys.require(if has_period { &["name", "heartbeat"] } else { &["name", "address"] });
-        let name = "a name in quotes";
+        let name_expected = "a name in quotes";
         keys.describe("the target's name");
         keys.name(&mut self.name);
         if has_period {
@@ -97,15 +97,15 @@ impl Entry for FleetTarget {
         keys.describe(
             "the agents that probe it; by default its group's agents, or else all agents",
         );
-        keys.string_list("agents", &mut self.agents, AGENTS_MAX, name);
+        keys.string_list("agents", &mut self.agents, AGENTS_MAX, name_expected);
         keys.describe("targets that this one is reached through");
-        keys.string_list("depends_on", &mut self.depends_on, NAMES_MAX, name);
+        keys.string_list("depends_on", &mut self.depends_on, NAMES_MAX, name_expected);
         keys.describe("the group that it belongs to: see `groups`");
-        keys.text::<Name>("group", &mut self.group, name);
+        keys.text::<Name>("group", &mut self.group, name_expected);
         keys.describe("labels in reports and on the page");
-        keys.string_list("tags", &mut self.tags, NAMES_MAX, name);
+        keys.string_list("tags", &mut self.tags, NAMES_MAX, name_expected);
         keys.describe("the previous name; keeps the history when both name and address change");
-        keys.text::<Name>("was", &mut self.was, name);
+        keys.text::<Name>("was", &mut self.was, name_expected);
         keys.comment(&mut self.comment);
     }
 

@@ -55,6 +55,8 @@ fn check_unique<'n>(list: &str, names: impl Iterator<Item = &'n Name>, problems:
     }
 }
 
+/// Reports agents on non-loopback addresses that lack a required key, and `anchors` (the targets
+/// that test an agent's uplink) that don't exist or that the agent doesn't probe.
 fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, problems: &mut Problems) {
     for (index, agent) in fleet.agents.iter().enumerate() {
         let name = &agent.name;
@@ -70,8 +72,8 @@ fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, proble
             }
         }
 
-        for (i, anchor) in agent.anchors.iter().enumerate() {
-            let path = format!("agents[{index}].anchors[{i}]");
+        for (position, anchor) in agent.anchors.iter().enumerate() {
+            let path = format!("agents[{index}].anchors[{position}]");
             match target_index.get(anchor).map(|target| &fleet.targets[*target]) {
                 None => problems.report(path, || fleet.no_match_message(anchor.as_str())),
                 Some(target) if !target.probed_by(name) => {
@@ -83,6 +85,8 @@ fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, proble
     }
 }
 
+/// Reports targets that have a timeout longer than their interval, unknown agents, a `down_when`
+/// quorum above their number of agents, or dependencies that are unknown, cyclic or too deep.
 fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Problems) {
     let agents: HashSet<&Name> = fleet.agents.iter().map(|agent| &agent.name).collect();
     let is_bounded = find_bounded_dependencies(&fleet.targets, target_index);
@@ -95,9 +99,9 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
             });
         }
 
-        for (i, agent) in target.probers().unwrap_or_default().iter().enumerate() {
+        for (position, agent) in target.probers().unwrap_or_default().iter().enumerate() {
             if !agents.contains(agent) {
-                problems.report(format_args!("targets[{index}].agents[{i}]"), || {
+                problems.report(format_args!("targets[{index}].agents[{position}]"), || {
                     unknown_name_message(
                         "agent",
                         agent.as_str(),
@@ -116,9 +120,9 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
             }
         }
 
-        for (i, parent) in target.depends_on.iter().enumerate() {
+        for (position, parent) in target.depends_on.iter().enumerate() {
             if !target_index.contains_key(parent) {
-                problems.report(format_args!("targets[{index}].depends_on[{i}]"), || {
+                problems.report(format_args!("targets[{index}].depends_on[{position}]"), || {
                     fleet.no_match_message(parent.as_str())
                 });
             }

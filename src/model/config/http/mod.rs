@@ -173,6 +173,8 @@ impl Preset {
         }
     }
 
+    /// Returns the custom headers with their environment variables expanded, followed by an
+    /// `Authorization` header for Basic authentication if the preset has a user.
     fn expand_headers(&self, environment: Environment<'_>) -> Result<Vec<SecretHeader>, String> {
         let mut headers = Vec::new();
         for header in &self.http.headers {
@@ -393,6 +395,8 @@ fn write_statuses(statuses: &[StatusPattern]) -> String {
     }
 }
 
+/// Reads an object that maps paths in a JSON response to their expected values. Invalid and
+/// duplicate fields are reported and skipped.
 fn read_json_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonField>> {
     let members = cx.value.object().unwrap_or_default();
     if !(1..=JSON_FIELDS_MAX).contains(&members.len()) {

@@ -48,6 +48,8 @@ impl Catalogue {
         text
     }
 
+    /// Creates a catalogue by replaying `entries`, oldest first. Entries that are dated after `now`
+    /// are treated as already in effect.
     pub(super) fn build(mut entries: Vec<Entry>, now: Wall) -> Catalogue {
         let mut catalogue = Catalogue::default();
         let first_stamp = entries.first().map(|entry| entry.stamp);
@@ -58,6 +60,7 @@ impl Catalogue {
             catalogue.apply(entry, at, settings_from);
         }
 
+        // The entries' effective times stay valid until the clock crosses an entry's timestamp.
         let clocks = entries.iter().map(|entry| entry.clock);
         catalogue.dated_for = Span {
             from: clocks.clone().filter(|clock| *clock <= now).max().unwrap_or_default(),
@@ -88,8 +91,9 @@ impl Catalogue {
             Change::Merged { earlier, into } => self.merge(*earlier, *into),
             Change::Defaults(settings) => self.defaults.push((from, **settings)),
             Change::Group(name, agents) => {
-                let known = self.groups.entry(name.clone());
-                known.or_insert_with(|| vec![(Wall(0), Vec::new())]).push((from, agents.clone()));
+                // A group has no agents before its first entry.
+                let history = self.groups.entry(name.clone());
+                history.or_insert_with(|| vec![(Wall(0), Vec::new())]).push((from, agents.clone()));
                 self.reuse_name(name, at);
             }
             Change::GroupRenamed { from: old, to: new } => {
@@ -97,8 +101,8 @@ impl Catalogue {
                     version.group = Some(new.clone());
                 }
             }
-            Change::Agent(name, member) => {
-                self.agents.entry(name.clone()).or_default().push((from, Some(member.clone())));
+            Change::Agent(name, membership) => {
+                self.agents.entry(name.clone()).or_default().push((from, Some(membership.clone())));
                 self.reuse_name(name, at);
             }
             Change::AgentLeft(name) => {
@@ -128,6 +132,8 @@ impl Catalogue {
         }
     }
 
+    /// Records that the target `id` has the configuration `state` from time `at`, creating the
+    /// target if it is new. `stamp` identifies the edit that made the change.
     fn add_version(&mut self, id: TargetId, state: &TargetState, stamp: Wall, at: Wall) {
         let version = Version {
             span: Span { from: at, until: NEVER },
@@ -174,26 +180,28 @@ impl Catalogue {
     /// Merges two targets by prepending the history of `earlier` to that of `into`. The history of
     /// `earlier` is cut off at the time when `into` was added.
     fn merge(&mut self, earlier: TargetId, into: TargetId) {
-        let Some(&index) = self.by_id.get(&earlier) else { return };
-        let Some(later) = self.by_id(into).filter(|later| later.id != self.targets[index].id)
+        let Some(&earlier_index) = self.by_id.get(&earlier) else { return };
+        let Some(later) = self.by_id(into).filter(|later| later.id != self.targets[earlier_index].id)
         else {
             return;
         };
-        let mut merged = CatalogueTarget { id: later.id, ..self.targets[index].clone() };
+        let mut merged = CatalogueTarget { id: later.id, ..self.targets[earlier_index].clone() };
         merged.versions.retain(|version| version.span.from < later.added());
         for version in &later.versions {
             merged.push(version.clone());
         }
 
-        let survivor = self.by_id[&into];
-        self.targets[survivor] = merged;
-        self.targets.remove(index);
-        for known in self.by_id.values_mut() {
-            if *known == index {
-                *known = survivor;
+        let merged_index = self.by_id[&into];
+        self.targets[merged_index] = merged;
+        self.targets.remove(earlier_index);
+        // Point the earlier target's IDs at the merged target, and adjust the indexes that the
+        // removal shifted.
+        for target_index in self.by_id.values_mut() {
+            if *target_index == earlier_index {
+                *target_index = merged_index;
             }
-            if *known > index {
-                *known -= 1;
+            if *target_index > earlier_index {
+                *target_index -= 1;
             }
         }
     }
@@ -203,8 +211,8 @@ impl Catalogue {
         self.by_name.reserve(self.targets.len());
         for (index, target) in self.targets.iter().enumerate() {
             for version in &target.versions {
-                let known = self.by_name.entry(version.state.name.clone());
-                let indexes = known.or_insert_with(|| vec![index]);
+                let name_entry = self.by_name.entry(version.state.name.clone());
+                let indexes = name_entry.or_insert_with(|| vec![index]);
                 if indexes.last() != Some(&index) {
                     indexes.push(index);
                 }

@@ -299,6 +299,9 @@ impl Change {
 }
 
 impl TargetState {
+    /// Writes the target's members of a catalogue line, omitting those with default values. The
+    /// name and address must come first, because the fast path in `Entry::parse` relies on that
+    /// order.
     fn write(&self, o: &mut Object<'_>) {
         let Traits { group, agents, settings, is_heartbeat, want, check, depends_on, tags, was } =
             &*self.traits;
@@ -412,6 +415,8 @@ fn write_window<'o, 'j>(o: &'o mut Object<'j>, window: &Maintenance) -> &'o mut 
     o.field("zone", &window.zone).field("exclude", &window.exclude)
 }
 
+/// Parses a maintenance window from a catalogue line. If its time zone is a name rather than a
+/// POSIX rule, the caller must still load the zone's rules.
 fn read_window(members: &[Member<'_>]) -> Result<Maintenance, String> {
     let mut window = Maintenance {
         targets: read_member(members, "targets")?,

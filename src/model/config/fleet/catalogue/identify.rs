@@ -50,22 +50,25 @@ impl<'c> Identities<'c> {
 }
 
 impl Catalogue {
+    /// Matches each target in `fleet` to the catalogue's record of the same target, if there is
+    /// one. It tries declared renames (`was` keys), unchanged names, undeclared renames and
+    /// re-added targets, in that order.
     pub(super) fn identify<'c>(&'c self, fleet: &Fleet) -> Identities<'c> {
         let mut identities = Identities {
             known: vec![None; fleet.targets.len()],
             taken: HashSet::with_capacity(fleet.targets.len()),
             merges: Vec::new(),
         };
-        let names: HashSet<&Name> = fleet.targets.iter().map(|target| &target.name).collect();
-        let declared = self.new_declarations(fleet, &names);
-        self.follow_declarations(fleet, &declared, &names, &mut identities);
+        let fleet_names: HashSet<&Name> = fleet.targets.iter().map(|target| &target.name).collect();
+        let declared_renames = self.new_declarations(fleet, &fleet_names);
+        self.follow_declarations(fleet, &declared_renames, &fleet_names, &mut identities);
 
         for (index, target) in fleet.targets.iter().enumerate() {
             if let Some(known) = self.listed(&target.name) {
                 identities.assign(index, known);
             }
         }
-        self.detect_renames(fleet, &declared, &mut identities);
+        self.detect_renames(fleet, &declared_renames, &mut identities);
         for (index, target) in fleet.targets.iter().enumerate() {
             if identities.known[index].is_some() {
                 continue;
@@ -75,6 +78,8 @@ impl Catalogue {
             }
         }
 
+        // Merge two histories only if the later target stays in the fleet and the earlier one
+        // doesn't.
         let Identities { taken, merges, .. } = &mut identities;
         merges.retain(|(earlier, into)| !taken.contains(earlier) && taken.contains(into));
         identities
@@ -86,27 +91,27 @@ impl Catalogue {
     fn new_declarations<'f>(
         &self,
         fleet: &'f Fleet,
-        names: &HashSet<&Name>,
+        fleet_names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
         // Collect the `was` (previous name) values of the targets whose names disappear in this
         // edit. If such a target was renamed again, it may still have the `was` value from its
         // first rename, which must not be mistaken for a new rename.
-        let leaving =
-            self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
-        let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
+        let departing =
+            self.targets().filter(|existing| existing.is_listed() && !fleet_names.contains(&existing.label));
+        let stale_declarations: HashSet<&Name> = departing.filter_map(declared_name).collect();
 
         let mut declared = BTreeMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
             let Some(was) = &target.was else { continue };
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
-                outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
+                stale_declarations.contains(was) || namesake.and_then(declared_name) == Some(was);
             // A target's `was` key gives its previous name. If two targets swap names and later
             // swap back, the `was` keys look the same after both swaps. Detect the second swap by
             // comparing the targets' addresses and checks instead.
             let is_swapped_back =
-                self.listed(was).is_some_and(|known| self.is_same_service(known, target))
-                    && namesake.is_some_and(|known| !self.is_same_service(known, target));
+                self.listed(was).is_some_and(|existing| self.is_same_service(existing, target))
+                    && namesake.is_some_and(|existing| !self.is_same_service(existing, target));
             if !is_repeated || is_swapped_back {
                 declared.insert(index, was);
             }
@@ -114,29 +119,32 @@ impl Catalogue {
         declared
     }
 
+    /// Matches each target in `declared_renames` to the catalogue's target that had its previous
+    /// name. If the target already has a more recent history under its new name, schedules a merge
+    /// of the two histories instead.
     fn follow_declarations<'c>(
         &'c self,
         fleet: &Fleet,
-        declared: &BTreeMap<usize, &Name>,
-        names: &HashSet<&Name>,
+        declared_renames: &BTreeMap<usize, &Name>,
+        fleet_names: &HashSet<&Name>,
         identities: &mut Identities<'c>,
     ) {
-        let claimed: HashSet<&Name> = declared.values().copied().collect();
-        for (&index, &was) in declared {
+        let previous_names: HashSet<&Name> = declared_renames.values().copied().collect();
+        for (&index, &was) in declared_renames {
             let target = &fleet.targets[index];
             let is_own_name = *was == target.name;
             let earlier = match self.listed(was) {
                 Some(listed) if !is_own_name => Some(listed),
-                None if names.contains(was) && !is_own_name => None,
-                _ => self.removed_named(was).max_by_key(|known| known.removed()),
+                None if fleet_names.contains(was) && !is_own_name => None,
+                _ => self.removed_named(was).max_by_key(|candidate| candidate.removed()),
             };
             let Some(earlier) = earlier else { continue };
 
             // Check whether the renamed target has already been monitored under its new name. If
             // so, it has two histories that may need merging.
             let current = self.listed(&target.name).filter(|current| {
-                let stays = is_own_name || !claimed.contains(&target.name);
-                stays && (!earlier.is_listed() || self.is_same_service(current, target))
+                let keeps_name = is_own_name || !previous_names.contains(&target.name);
+                keeps_name && (!earlier.is_listed() || self.is_same_service(current, target))
             });
             match current {
                 Some(current) if earlier.added() < current.added() => {
@@ -150,10 +158,13 @@ impl Catalogue {
         }
     }
 
+    /// Matches targets that were renamed without a `was` key. A rename is assumed if exactly one
+    /// target disappeared and one appeared with the same address and first agent, and both have the
+    /// same check.
     fn detect_renames<'c>(
         &'c self,
         fleet: &Fleet,
-        declared: &BTreeMap<usize, &Name>,
+        declared_renames: &BTreeMap<usize, &Name>,
         identities: &mut Identities<'c>,
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
@@ -162,24 +173,24 @@ impl Catalogue {
             // name, equals its current name. This is how users declare that a target was not
             // renamed.
             let is_undecided =
-                identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
+                identities.known[index].is_none() && declared_renames.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
                 arrivals.entry(location(target)).or_default().push(index);
             }
         }
         let mut departures: HashMap<Location<'_>, Vec<&CatalogueTarget>> = HashMap::new();
-        for known in self.targets().filter(|known| known.is_listed()) {
-            let is_merged = identities.merges.iter().any(|(earlier, _)| *earlier == known.id);
-            if !identities.taken.contains(&known.id) && !is_merged {
-                departures.entry(self.last_location(known)).or_default().push(known);
+        for existing in self.targets().filter(|existing| existing.is_listed()) {
+            let is_merged = identities.merges.iter().any(|(earlier, _)| *earlier == existing.id);
+            if !identities.taken.contains(&existing.id) && !is_merged {
+                departures.entry(self.last_location(existing)).or_default().push(existing);
             }
         }
 
         for (location, departed) in departures {
             let arrived = arrivals.get(&location).map(Vec::as_slice);
-            if let (&[known], Some(&[index])) = (&departed[..], arrived) {
-                if self.is_same_service(known, &fleet.targets[index]) {
-                    identities.assign(index, known);
+            if let (&[existing], Some(&[index])) = (&departed[..], arrived) {
+                if self.is_same_service(existing, &fleet.targets[index]) {
+                    identities.assign(index, existing);
                 }
             }
         }

@@ -52,9 +52,9 @@ impl AgentNames {
                 .presence(&name)
                 .map(|(span, _)| span)
                 .filter(|span| span.from < reconnected);
-            let left = presence.last().map_or(reconnected, |span| span.until.min(reconnected));
-            names.push((Span { from, until: left }, name));
-            from = left;
+            let valid_until = presence.last().map_or(reconnected, |span| span.until.min(reconnected));
+            names.push((Span { from, until: valid_until }, name));
+            from = valid_until;
         }
         names.push((Span { from, until: NEVER }, current.clone()));
         AgentNames(names)
@@ -238,9 +238,11 @@ impl Matcher {
             self.replaced.as_ref().filter(|(until, slot)| at < *until && slot.name == *name);
         let slot = replaced.map(|(_, slot)| slot).or_else(|| self.slot(name));
         let mut outcome = slot.map_or(Outcome::Unassigned, |slot| slot.outcome(at));
+        // A summary can include results from before the agent's change of address was recorded, so
+        // fall back to matching by time alone.
         if self.is_in_summary && slot.is_some() && !matches!(outcome, Outcome::Target(_)) {
             let assignments = self.assignments(name);
-            if let Some(assignment) = assignments.all.iter().find(|known| known.span.contains(at)) {
+            if let Some(assignment) = assignments.all.iter().find(|candidate| candidate.span.contains(at)) {
                 outcome = assignment.outcome(at);
             }
         }
@@ -330,14 +332,14 @@ impl Matcher {
     /// this agent at any time before the catalogue was created.
     fn assignments(&self, name: &Name) -> Assignments<'_> {
         let catalogue = &*self.catalogue;
-        let migrated = Span { from: Wall(0), until: catalogue.started() };
+        let before_catalogue = Span { from: Wall(0), until: catalogue.started() };
         let mut all = Vec::new();
         for &index in catalogue.by_name.get(name).into_iter().flatten() {
             let target = &catalogue.targets[index];
             for version in target.versions.iter().filter(|version| version.state.name == *name) {
-                if migrated.contains(version.span.from) {
+                if before_catalogue.contains(version.span.from) {
                     let span =
-                        Span { until: version.span.until.min(migrated.until), ..version.span };
+                        Span { until: version.span.until.min(before_catalogue.until), ..version.span };
                     all.push(Assignment { index, target, version, span });
                 }
                 for span in catalogue.assigned_in(version, &self.agent) {
@@ -455,6 +457,8 @@ impl<'m> Assignments<'m> {
         if self.matcher.assigned(previous.target).contains(at) {
             return previous.outcome(at);
         }
+        // Use the next assignment only if the agent started probing afresh after the previous one
+        // ended. Otherwise it merely kept probing a target that was no longer assigned to it.
         let is_new_start = probing.since.is_some_and(|since| since >= previous.span.until);
         match next {
             Some(next) if is_new_start => next.outcome(at),
@@ -468,6 +472,9 @@ impl<'m> Assignments<'m> {
     ///
     /// The addresses that the candidates had at the time of the record may be unknown, so the
     /// address serves only as a tie-breaker.
+    ///
+    /// Returns `None` if the record is not older than the catalogue, or if there is no candidate
+    /// that was still in the fleet. The ordinary rules then apply.
     fn migrated_outcome(&self, probing: &Probing, at: Wall) -> Option<Outcome> {
         let catalogue = &self.matcher.catalogue;
         if !catalogue.predates(at) {

@@ -79,6 +79,8 @@ impl Catalogue {
         let lines = text.lines();
         let mut edits: Vec<Edit> =
             lines.filter_map(|line| parse(line.as_bytes(), |cx| cx.entry()).ok()).collect();
+        // The oldest known state is stamped with time zero. The edits' stamps must strictly
+        // increase, even if the clock was set back between edits.
         let mut stamps = vec![Wall(0)];
         for edit in &edits {
             stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
@@ -117,12 +119,12 @@ fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Chang
     let earlier =
         earlier.filter_map(|(index, edit)| Some((edit.maintenance.as_deref()?, index + 1)));
     let mut numbered = Vec::new();
-    let mut next = 0;
-    let mut entered_in = 0;
-    for (windows, replaced_in) in earlier.chain([(current, 0)]) {
-        numbered = diff_windows(numbered, windows, next, &mut changes[entered_in]);
-        next += windows.len() as u64;
-        entered_in = replaced_in;
+    let mut next_id = 0;
+    let mut added_by_edit = 0;
+    for (windows, replaced_by_edit) in earlier.chain([(current, 0)]) {
+        numbered = diff_windows(numbered, windows, next_id, &mut changes[added_by_edit]);
+        next_id += windows.len() as u64;
+        added_by_edit = replaced_by_edit;
     }
 }
 
@@ -140,6 +142,7 @@ struct FleetState<'f> {
 }
 
 impl<'f> FleetState<'f> {
+    /// Creates the state after the last edit, which is the current configuration of `fleet`.
     fn new(fleet: &'f Fleet) -> FleetState<'f> {
         let mut state = FleetState {
             fleet,
@@ -184,11 +187,13 @@ impl<'f> FleetState<'f> {
     }
 
     /// Reverts `self` to the state before `edit`, and returns the changes that the edit made.
-    fn undo(&mut self, edit: &Edit, earlier: &[Edit], stamp: Wall) -> Vec<Change> {
+    /// `stamp` is the edit's timestamp, from which the IDs of the targets that it removed are
+    /// derived.
+    fn undo(&mut self, edit: &Edit, earlier_edits: &[Edit], stamp: Wall) -> Vec<Change> {
         // The new states of the targets that the edit changed, by index.
-        let mut after = BTreeMap::new();
+        let mut states_after = BTreeMap::new();
         let mut changes = Vec::new();
-        self.undo_renames(edit, stamp, &mut after, &mut changes);
+        self.undo_renames(edit, stamp, &mut states_after, &mut changes);
         for target in &edit.targets {
             if !self.holders.contains_key(&target.name) {
                 changes.push(Change::Removed(self.add_holder(&target.name, stamp)));
@@ -198,14 +203,14 @@ impl<'f> FleetState<'f> {
             let index = self.holders[&target.name];
             let before = self.state_of(target);
             if let Some(state) = self.targets[index].1.replace(before) {
-                after.entry(index).or_insert(state);
+                states_after.entry(index).or_insert(state);
             }
         }
 
-        for (from, to) in self.renamed_groups(&after, edit, earlier) {
+        for (from, to) in self.renamed_groups(&states_after, edit, earlier_edits) {
             changes.insert(0, Change::GroupRenamed { from, to });
         }
-        for (index, state) in after {
+        for (index, state) in states_after {
             changes.push(Change::Target(self.targets[index].0, state));
         }
         if let Some(defaults) = &edit.defaults {
@@ -219,11 +224,14 @@ impl<'f> FleetState<'f> {
         changes
     }
 
+    /// Restores the names that targets had before `edit`, and saves their states after the edit in
+    /// `states_after`, by target index. A target that the edit removed with `remove --with-data` is
+    /// recreated as a placeholder, and its removal is appended to `changes`.
     fn undo_renames(
         &mut self,
         edit: &Edit,
         stamp: Wall,
-        after: &mut BTreeMap<usize, TargetState>,
+        states_after: &mut BTreeMap<usize, TargetState>,
         changes: &mut Vec<Change>,
     ) {
         // Free all of the new names before restoring the old ones, because two targets may have
@@ -240,7 +248,7 @@ impl<'f> FleetState<'f> {
             // If another target has taken over the old name, assume that this edit created it.
             // Names are unique, so it can't have had that name before the edit.
             if let Some(successor) = self.holders.remove(was) {
-                after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
+                states_after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
             let Some(index) = index else {
                 let id = self.add_holder(was, stamp);
@@ -252,7 +260,7 @@ impl<'f> FleetState<'f> {
             };
             self.holders.insert(was.clone(), index);
             if let Some(state) = &mut self.targets[index].1 {
-                after.insert(index, state.clone());
+                states_after.insert(index, state.clone());
                 state.name = was.clone();
             }
         }
@@ -264,7 +272,7 @@ impl<'f> FleetState<'f> {
         &self,
         after: &BTreeMap<usize, TargetState>,
         edit: &Edit,
-        earlier: &[Edit],
+        earlier_edits: &[Edit],
     ) -> Vec<(Name, Name)> {
         let mut moves = Vec::new();
         for (index, new) in after {
@@ -279,7 +287,7 @@ impl<'f> FleetState<'f> {
             |group| self.is_gone(group, edit, after),
             // Treat a group as new unless this edit or an earlier one mentions it. Don't rely on
             // the group's current members, which may have been added later.
-            |group| !earlier.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
+            |group| !earlier_edits.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
         );
         renamed.into_iter().map(|(from, to)| (from.clone(), to.clone())).collect()
     }

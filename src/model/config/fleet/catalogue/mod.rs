@@ -235,19 +235,19 @@ impl Catalogue {
     /// Returns the unique name of each target that `target` has depended on, along with the period
     /// of the dependency.
     pub(crate) fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
-        let mut all: Vec<(&Name, Span)> = Vec::new();
+        let mut periods: Vec<(&Name, Span)> = Vec::new();
         for (index, version) in target.versions.iter().enumerate() {
             // Extend the target's earliest dependencies back to the beginning of time, so that they
             // also cover results from before it was added.
             let from = if index == 0 { Wall(0) } else { version.span.from };
             for parent in self.labels(&version.state.traits.depends_on) {
-                match all.iter_mut().find(|(known, span)| *known == parent && span.until == from) {
+                match periods.iter_mut().find(|(label, span)| *label == parent && span.until == from) {
                     Some((_, span)) => span.until = version.span.until,
-                    None => all.push((parent, Span { from, ..version.span })),
+                    None => periods.push((parent, Span { from, ..version.span })),
                 }
             }
         }
-        all
+        periods
     }
 
     /// Returns the targets that were used to test an agent's uplink over time, oldest first. Each
@@ -303,6 +303,7 @@ impl Catalogue {
         for version in target.versions.iter().filter(|version| version.span.until >= since) {
             spans.extend(self.assigned_in(version, agent));
         }
+        // For a migrated target, extend the first recorded assignments back to time zero.
         if self.predates(target.added()) {
             for span in spans.iter_mut().filter(|span| Some(span.from) == self.started) {
                 span.from = Wall(0);
@@ -318,14 +319,15 @@ impl Catalogue {
         let mut spans = Vec::new();
         self.visit_agents(version, |span, agents| {
             let Some(span) = span.overlap(recorded) else { return };
-            for (named, name) in agent.iter() {
+            for (name_span, name) in agent.iter() {
                 if agents.is_some_and(|agents| !agents.contains(name)) {
                     continue;
                 }
-                let Some(span) = span.overlap(named) else { continue };
-                for (present, member) in self.presence(name) {
-                    if agents.is_some() || !member.is_implied {
-                        spans.extend(present.overlap(span));
+                let Some(span) = span.overlap(name_span) else { continue };
+                for (presence_span, membership) in self.presence(name) {
+                    // An implicitly added built-in agent probes only the targets that name it.
+                    if agents.is_some() || !membership.is_implied {
+                        spans.extend(presence_span.overlap(span));
                     }
                 }
             }
@@ -371,6 +373,7 @@ impl Catalogue {
         agent: &Name,
         period: Span,
     ) -> bool {
+        // A viewer who has access to the target regardless of its group sees all of its agents.
         if selection.has_part(target, None) {
             return self.candidate_agents(target).contains(agent);
         }

@@ -35,9 +35,9 @@ impl Catalogue {
     pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
-        for (target, known) in fleet.targets.iter().zip(&identities.known) {
-            let id = match known {
-                Some(known) => known.id,
+        for (target, existing) in fleet.targets.iter().zip(&identities.known) {
+            let id = match existing {
+                Some(existing) => existing.id,
                 None => TargetId::derive(&target.name, self.next_stamp(now)),
             };
             ids.insert(&target.name, id);
@@ -48,7 +48,7 @@ impl Catalogue {
             changes.push(Change::Started);
         }
         let defaults = rule_settings(fleet.defaults.settings);
-        if self.defaults.last().map(|(_, known)| *known).unwrap_or_default() != defaults {
+        if self.defaults.last().map(|(_, existing)| *existing).unwrap_or_default() != defaults {
             changes.push(Change::Defaults(Box::new(defaults)));
         }
         self.diff_groups(fleet, &identities, &mut changes);
@@ -91,13 +91,15 @@ impl Catalogue {
         Catalogue::build(entries, now)
     }
 
+    /// Appends a change for each group that `fleet` renames, and for each group whose list of
+    /// agents differs from the catalogue's.
     fn diff_groups(&self, fleet: &Fleet, identities: &Identities<'_>, changes: &mut Vec<Change>) {
         let mut moves = Vec::new();
-        for (target, known) in fleet.targets.iter().zip(&identities.known) {
-            let Some(known) = known.filter(|known| known.is_listed()) else { continue };
-            let last = known.latest();
+        for (target, existing) in fleet.targets.iter().zip(&identities.known) {
+            let Some(existing) = existing.filter(|existing| existing.is_listed()) else { continue };
+            let last = existing.latest();
             if let Some(from) = last.group.as_ref().filter(|_| last.group != target.group) {
-                let is_at_same_site = self.is_at_same_site(known, target);
+                let is_at_same_site = self.is_at_same_site(existing, target);
                 moves.push(GroupChange { from, to: target.group.as_ref(), is_at_same_site });
             }
         }
@@ -107,11 +109,11 @@ impl Catalogue {
             changes.push(Change::GroupRenamed { from: from.clone(), to: to.clone() });
         }
 
-        let listed: HashMap<&Name, &[Name]> =
+        let agents_by_group: HashMap<&Name, &[Name]> =
             fleet.groups.iter().map(|group| (&group.name, &group.agents[..])).collect();
-        let names: BTreeSet<&Name> = listed.keys().copied().chain(self.groups.keys()).collect();
+        let names: BTreeSet<&Name> = agents_by_group.keys().copied().chain(self.groups.keys()).collect();
         for name in names {
-            let agents = listed.get(name).copied().unwrap_or_default();
+            let agents = agents_by_group.get(name).copied().unwrap_or_default();
             if self.current_members(name) != agents {
                 changes.push(Change::Group(name.clone(), agents.to_vec()));
             }
@@ -137,6 +139,7 @@ impl Catalogue {
         remembered.filter_map(|version| version.group.as_ref()).collect()
     }
 
+    /// Appends a change for each target that `fleet` removes, merges, adds or modifies.
     fn diff_targets(
         &self,
         fleet: &Fleet,
@@ -144,9 +147,9 @@ impl Catalogue {
         ids: &Ids<'_>,
         changes: &mut Vec<Change>,
     ) {
-        for known in self.targets.iter().filter(|known| known.is_listed()) {
-            if !identities.taken.contains(&known.id) {
-                changes.push(Change::Removed(known.id));
+        for existing in self.targets.iter().filter(|existing| existing.is_listed()) {
+            if !identities.taken.contains(&existing.id) {
+                changes.push(Change::Removed(existing.id));
             }
         }
         for &(earlier, into) in &identities.merges {
@@ -154,10 +157,10 @@ impl Catalogue {
         }
 
         let mut interner = TraitsInterner::default();
-        for (target, known) in fleet.targets.iter().zip(&identities.known) {
+        for (target, existing) in fleet.targets.iter().zip(&identities.known) {
             let traits = traits_of(target, |name| ids.get(name).copied());
             let current =
-                known.filter(|known| known.is_listed()).map(|known| &known.latest().state);
+                existing.filter(|existing| existing.is_listed()).map(|existing| &existing.latest().state);
             let is_unchanged = current.is_some_and(|state| {
                 state.name == target.name
                     && state.address == target.address
@@ -172,22 +175,24 @@ impl Catalogue {
         }
     }
 
+    /// Appends a change for each agent that joined the fleet, left it, or has different settings
+    /// than the catalogue records.
     fn diff_agents(&self, fleet: &Fleet, ids: &Ids<'_>, changes: &mut Vec<Change>) {
-        let mut present = HashMap::new();
+        let mut unmatched = HashMap::new();
         for (name, history) in &self.agents {
-            if let Some((_, Some(member))) = history.last() {
-                present.insert(name, member);
+            if let Some((_, Some(membership))) = history.last() {
+                unmatched.insert(name, membership);
             }
         }
         for agent in &fleet.agents {
             let anchors = agent.anchors.iter().filter_map(|anchor| ids.get(anchor));
-            let member =
+            let membership =
                 Membership { anchors: anchors.copied().collect(), is_implied: agent.is_implied };
-            if present.remove(&agent.name) != Some(&member) {
-                changes.push(Change::Agent(agent.name.clone(), member));
+            if unmatched.remove(&agent.name) != Some(&membership) {
+                changes.push(Change::Agent(agent.name.clone(), membership));
             }
         }
-        for name in self.agents.keys().filter(|name| present.contains_key(name)) {
+        for name in self.agents.keys().filter(|name| unmatched.contains_key(name)) {
             changes.push(Change::AgentLeft(name.clone()));
         }
     }
@@ -231,10 +236,12 @@ impl Catalogue {
     /// Returns a copy of the catalogue without the entries that became obsolete before `horizon`,
     /// or `None` if there is nothing to remove.
     pub(crate) fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
-        let old = dates(&self.entries, now).partition_point(|at| *at < horizon);
+        let old_count = dates(&self.entries, now).partition_point(|at| *at < horizon);
         let mut superseded = HashSet::new();
         let mut entries = Vec::new();
-        for entry in self.entries[..old].iter().rev() {
+        for entry in self.entries[..old_count].iter().rev() {
+            // Of the old entries about one item, keep only the newest, and only if the item still
+            // exists after it.
             let is_needed = match subject(&entry.change) {
                 Some((subject, exists)) => superseded.insert(subject) && exists,
                 None => true,
@@ -243,11 +250,11 @@ impl Catalogue {
                 entries.push(entry.clone());
             }
         }
-        if entries.len() == old {
+        if entries.len() == old_count {
             return None;
         }
         entries.reverse();
-        entries.extend_from_slice(&self.entries[old..]);
+        entries.extend_from_slice(&self.entries[old_count..]);
         Some(Catalogue::build(entries, now))
     }
 
@@ -302,24 +309,24 @@ fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
 }
 
 /// Compares the `current` maintenance windows with those `listed` in the fleet file, and appends
-/// the differences to `changes`. New windows get consecutive IDs, starting at `next`. Returns each
-/// `listed` window with its ID.
+/// the differences to `changes`. New windows get consecutive IDs, starting at `next_id`. Returns
+/// each `listed` window with its ID.
 pub(super) fn diff_windows<'w>(
     mut current: Vec<(u64, &Maintenance)>,
     listed: &'w [Maintenance],
-    mut next: u64,
+    mut next_id: u64,
     changes: &mut Vec<Change>,
 ) -> Vec<(u64, &'w Maintenance)> {
     let mut numbered = Vec::new();
     for window in listed {
-        if let Some(index) = current.iter().position(|(_, known)| is_same_window(known, window)) {
+        if let Some(index) = current.iter().position(|(_, existing)| is_same_window(existing, window)) {
             numbered.push((current.remove(index).0, window));
             continue;
         }
         let stored = Maintenance { comment: None, ..window.clone() };
-        changes.push(Change::Window(next, Arc::new(stored)));
-        numbered.push((next, window));
-        next = next.saturating_add(1);
+        changes.push(Change::Window(next_id, Arc::new(stored)));
+        numbered.push((next_id, window));
+        next_id = next_id.saturating_add(1);
     }
     changes.extend(current.into_iter().map(|(number, _)| Change::WindowDeleted(number)));
     numbered
@@ -339,6 +346,8 @@ pub(super) fn state_of(target: &FleetTarget, traits: Arc<Traits>) -> TargetState
     TargetState { name: target.name.clone(), address: target.address.clone(), traits }
 }
 
+/// Returns the properties of `target` that the catalogue records, other than its name and address.
+/// `id_of` resolves the names in `depends_on`; those that it can't resolve are dropped.
 pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<TargetId>) -> Traits {
     let inherits_agents =
         target.agents.is_none() && target.probers() == target.group_agents.as_deref();

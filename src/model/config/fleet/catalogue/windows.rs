@@ -48,10 +48,12 @@ pub(crate) struct MaintenancePeriod {
 pub(crate) struct Occurrences<'c>(Vec<(&'c ListedWindow, Vec<Span>)>);
 
 impl Catalogue {
+    /// Marks each one-off window that was deleted and then replaced by an overlapping window with
+    /// the same target patterns. A marked window no longer applies retroactively.
     pub(super) fn mark_corrected_windows(&mut self) {
         let mut by_patterns: BTreeMap<Vec<Pattern>, Vec<&mut ListedWindow>> = BTreeMap::new();
-        for known in self.windows.values_mut().filter(|known| known.window.weekly.is_none()) {
-            by_patterns.entry(known.window.targets.clone()).or_default().push(known);
+        for one_off in self.windows.values_mut().filter(|one_off| one_off.window.weekly.is_none()) {
+            by_patterns.entry(one_off.window.targets.clone()).or_default().push(one_off);
         }
         for mut windows in by_patterns.into_values() {
             let mut later = &mut windows[..];
@@ -69,16 +71,16 @@ impl Catalogue {
     /// window.
     pub(crate) fn occurrences(&self, period: Span, limit: usize) -> Occurrences<'_> {
         let mut all = Vec::new();
-        for known in self.windows.values() {
-            let is_retroactive = known.window.weekly.is_none() && !known.is_corrected;
-            let from = if is_retroactive { Wall(0) } else { known.listed.from };
-            let Some(within) = period.overlap(Span { from, ..known.listed }) else { continue };
-            let window = &known.window;
+        for listed_window in self.windows.values() {
+            let is_retroactive = listed_window.window.weekly.is_none() && !listed_window.is_corrected;
+            let from = if is_retroactive { Wall(0) } else { listed_window.listed.from };
+            let Some(within) = period.overlap(Span { from, ..listed_window.listed }) else { continue };
+            let window = &listed_window.window;
             let spans = successors(window.next(within.from), |span| window.next(span.until));
             let spans: Vec<Span> =
                 spans.map_while(|span| span.overlap(within)).take(limit).collect();
             if !spans.is_empty() {
-                all.push((known, spans));
+                all.push((listed_window, spans));
             }
         }
         Occurrences(all)
@@ -90,14 +92,14 @@ impl Occurrences<'_> {
     /// were added.
     pub fn of(&self, target: &CatalogueTarget) -> Vec<MaintenancePeriod> {
         let mut periods: Vec<MaintenancePeriod> = Vec::new();
-        for (known, spans) in &self.0 {
-            let reach = Span { from: spans[0].from, until: spans[spans.len() - 1].until };
+        for (listed_window, spans) in &self.0 {
+            let extent = Span { from: spans[0].from, until: spans[spans.len() - 1].until };
             for (era, version) in target.eras() {
-                let Some(era) = era.overlap(reach) else { continue };
-                let Some(covered) = covered_part(known, target, version, era) else { continue };
+                let Some(era) = era.overlap(extent) else { continue };
+                let Some(covered) = covered_part(listed_window, target, version, era) else { continue };
                 for span in spans.iter().filter_map(|span| span.overlap(covered)) {
-                    let entered = known.listed.from;
-                    let exclude = known.window.exclude;
+                    let entered = listed_window.listed.from;
+                    let exclude = listed_window.window.exclude;
                     push_period(&mut periods, MaintenancePeriod { span, entered, exclude });
                 }
             }
@@ -120,16 +122,16 @@ fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) 
     }
 }
 
-/// Returns the part of `era` in which the patterns of the maintenance window `known` match
-/// `target`. `era` is the period in which `version` was the target's configuration.
+/// Returns the part of `era` in which the patterns of `listed_window` match `target`, or `None` if
+/// there is no such part. `era` is the period in which `version` was the target's configuration.
 fn covered_part(
-    known: &ListedWindow,
+    listed_window: &ListedWindow,
     target: &CatalogueTarget,
     version: &Version,
     era: Span,
 ) -> Option<Span> {
-    let entered = known.listed.from;
-    let patterns = &known.window.targets;
+    let entered = listed_window.listed.from;
+    let patterns = &listed_window.window.targets;
     let state = &version.state;
     let covers_before =
         era.from < entered && matches_afterwards(patterns, target, version, entered);
@@ -154,18 +156,18 @@ fn matches_afterwards(
     version: &Version,
     entered: Wall,
 ) -> bool {
-    let named = target.version_at(entered);
-    let grouped = if named.group == version.group { named } else { version };
-    let is_removed = named.span.until <= entered;
+    let version_for_name = target.version_at(entered);
+    let version_for_group = if version_for_name.group == version.group { version_for_name } else { version };
+    let is_removed = version_for_name.span.until <= entered;
     patterns.iter().any(|pattern| {
         if pattern.is_group() {
-            let group = grouped.state.traits.group.as_ref();
+            let group = version_for_group.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
         // If the target was removed before the maintenance window was added, match it only against
         // wildcard patterns. A literal name refers to the target that had that name when the window
         // was added.
-        pattern.matches(named.state.name.as_str())
+        pattern.matches(version_for_name.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })
 }
