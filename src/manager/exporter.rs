@@ -124,6 +124,8 @@ impl Exports {
         Ok(notices)
     }
 
+    /// Records whether each export in `rules` is enabled or disabled, for use in alerts. A
+    /// condition that hasn't changed keeps its start time.
     fn update_facts(&self, rules: &[ExportRule], now: Wall) {
         let mut facts = lock(&self.facts);
         let previous = std::mem::take(&mut *facts);
@@ -133,8 +135,8 @@ impl Exports {
                 Err(problem) => (Condition::Trouble, problem),
             };
             let subject = Subject::Export(rule.name.clone());
-            let known = previous.get(&subject).and_then(|(fact, _)| *fact);
-            let unchanged = known.filter(|known| known.condition == condition);
+            let previous_fact = previous.get(&subject).and_then(|(fact, _)| *fact);
+            let unchanged = previous_fact.filter(|fact| fact.condition == condition);
             facts.insert(subject, (unchanged.or(Some(condition.since(now))), problem));
         }
     }
@@ -202,18 +204,18 @@ impl Export {
     fn run(&self, manager: &Shared) {
         let mut outbox = None;
         let mut failures = 0u32;
-        let mut save_at = Mono(0);
+        let mut save_at = Mono(0); // The first save is due immediately.
         while !*lock(&self.stopped) {
             let delay = match self.send_batch(manager, &mut outbox) {
                 Ok(has_more) => {
                     failures = 0;
                     if has_more { Duration::ZERO } else { POLL_INTERVAL }
                 }
-                Err(DeliveryError { error, retry: next }) => {
+                Err(DeliveryError { error, retry }) => {
                     self.record_failure(manager, error.to_string());
                     failures += 1;
                     let retry_after =
-                        if let Retry::After(pause) = next { pause } else { Duration::ZERO };
+                        if let Retry::After(pause) = retry { pause } else { Duration::ZERO };
                     backoff_delay(failures, clock::random()).max(retry_after)
                 }
             };
@@ -236,6 +238,7 @@ impl Export {
             Some(outbox) => outbox,
             None => outbox.insert(self.open_outbox(manager)?),
         };
+        // Results that are still in the outbox belong to a batch whose delivery failed.
         let has_more = outbox.results > 0 || self.collect(manager, outbox)?;
         self.deliver(manager, outbox)?;
         self.commit_batch(manager, outbox);
@@ -271,7 +274,7 @@ impl Export {
         let fleet = manager.fleet();
         // If the export selects only whole groups, hide the agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
-        let part =
+        let selection =
             if has_only_groups { fleet.select(&self.rule.targets) } else { Selection::default() };
 
         let records_per_run = (BATCH_RECORDS / tail.positions.len().max(1)).max(10);
@@ -291,7 +294,7 @@ impl Export {
             });
             matcher.update(entry.agent, &fleet.catalogue);
             matcher.observe(entry.epoch, &record, manager_time(record.at));
-            if part.has_agent(entry.agent) {
+            if selection.has_agent(entry.agent) {
                 *results +=
                     self.rule.write(text, entry.agent, &record, manager_time, |name, at| {
                         exported_name(matcher, name, at)
@@ -303,6 +306,7 @@ impl Export {
     }
 
     /// Sends the batch, splitting it into smaller requests if the receiver rejects it as too large.
+    /// Lines that are rejected permanently are dropped, and counted in `outbox.refused`.
     ///
     /// # Errors
     ///
@@ -325,7 +329,7 @@ impl Export {
         while !outbox.text.is_empty() {
             let part = whole_lines(&outbox.text, outbox.part_bytes);
             let len = part.len();
-            let lines = part.lines().count();
+            let line_count = part.lines().count();
             let post = Post {
                 method: "POST",
                 url: &endpoint.url,
@@ -338,13 +342,13 @@ impl Export {
                 .post(post)
                 .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
             match outcome {
-                Err(DeliveryError { retry: Retry::Shorter, .. }) if lines > 1 => {
+                Err(DeliveryError { retry: Retry::Shorter, .. }) if line_count > 1 => {
                     outbox.part_bytes = len / 2;
                     continue;
                 }
                 Err(DeliveryError { error, retry: Retry::Shorter | Retry::SkipMessage }) => {
-                    let before = outbox.refused.take().map_or(0, |(count, _)| count);
-                    outbox.refused = Some((before + lines as u64, error));
+                    let already_refused = outbox.refused.take().map_or(0, |(count, _)| count);
+                    outbox.refused = Some((already_refused + line_count as u64, error));
                 }
                 accepted => accepted?,
             }

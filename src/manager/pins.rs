@@ -35,6 +35,8 @@ impl Pin {
 /// Applies `pins`, each of which restricts the targets at one address to certain agents. Returns
 /// the names of the changed targets. A pin is ignored if the fleet file already assigns agents to
 /// the target or its group.
+///
+/// A target's quorum (`down_when`) is lowered if it exceeds the number of remaining agents.
 pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     let mut pinned = Vec::new();
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {

@@ -223,12 +223,12 @@ impl Shared {
         let mut channel = dialled.ok()?;
         let _ = channel.reader.wait(clock::mono().after(FIRST_KEEPALIVE_TIMEOUT), "agent");
         channel.refuse("only checking whether this agent is unassigned");
-        let beat = Message::parse(channel.reader.line()).ok()?;
-        let Message::Beat { status: Some(status), .. } = beat else { return None };
-        let empty = protocol::content_hash(&config::agent_config_json(&[]));
+        let message = Message::parse(channel.reader.line()).ok()?;
+        let Message::Beat { status: Some(status), .. } = message else { return None };
+        let empty_config_hash = protocol::content_hash(&config::agent_config_json(&[]));
         if status
             .revision
-            .is_some_and(|active| active.owner != self.identity.id && active.hash != empty)
+            .is_some_and(|active| active.owner != self.identity.id && active.hash != empty_config_hash)
         {
             return None;
         }
@@ -255,29 +255,29 @@ impl Shared {
 
     /// Applies a request to add or lift silences, and returns a one-line confirmation.
     ///
-    /// The confirmation is also logged as an event, with `who` appended. A silence is saved before
-    /// it takes effect.
+    /// The confirmation is also logged as an event, with `log_suffix` appended. A silence is saved
+    /// before it takes effect.
     ///
     /// # Errors
     ///
     /// Fails without changing anything if [`Silences::apply`] fails, if the request is to silence a
     /// target until it recovers but the target is already up, or if the file cannot be written.
-    pub fn mute(&self, ask: &SilenceRequest, who: &str) -> Result<String> {
-        self.mute_in_zone(ask, who, None)
+    pub fn mute(&self, request: &SilenceRequest, log_suffix: &str) -> Result<String> {
+        self.mute_in_zone(request, log_suffix, None)
     }
 
     /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given.
     pub(crate) fn mute_in_zone(
         &self,
-        ask: &SilenceRequest,
-        who: &str,
+        request: &SilenceRequest,
+        log_suffix: &str,
         zone: Option<Zone>,
     ) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         let fleet = self.fleet();
-        let done = silences.apply(ask, &fleet, self.now(), zone)?;
-        if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = ask {
+        let confirmation = silences.apply(request, &fleet, self.now(), zone)?;
+        if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = request {
             let board = self.board();
             let up =
                 targets.iter().find(|pattern| all_up(pattern, &fleet, |name| board.is_up(name)));
@@ -287,8 +287,8 @@ impl Shared {
         }
         silences.save(self.data())?;
         *self.silences.lock().expect("silences") = Arc::new(silences);
-        self.notice(format!("{done}{who}"));
-        Ok(done)
+        self.notice(format!("{confirmation}{log_suffix}"));
+        Ok(confirmation)
     }
 
     /// Updates silences to use the new names of renamed targets. Also deletes the silences of
@@ -309,11 +309,11 @@ impl Shared {
     pub fn end_silences(&self) {
         let fleet = self.fleet();
         let now = self.now();
-        let answered = {
+        let recovered = {
             let board = self.board();
             self.silences().recovered(&fleet, now, |name| board.is_up(name))
         };
-        for pattern in answered {
+        for pattern in recovered {
             if let Err(error) =
                 self.mute(&SilenceRequest::Unsilence(Some(vec![pattern])), ": up again")
             {
@@ -394,15 +394,15 @@ impl Shared {
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();
-        let last = board.last_sequence_numbers();
+        let latest = board.last_sequence_numbers();
         let has_new_gaps = std::mem::take(&mut board.has_unsaved_gaps);
-        if last == *saved && !has_new_gaps {
+        if latest == *saved && !has_new_gaps {
             return;
         }
         let announced = board.saved_announcements();
         drop(board);
         match files::save_with_spare(&self.data().join(EVENTS), &announced) {
-            Ok(_) => *saved = last,
+            Ok(_) => *saved = latest,
             Err(error) => {
                 self.board().has_unsaved_gaps |= has_new_gaps;
                 self.report_failure(error.to_string());

@@ -125,8 +125,10 @@ impl Shared {
         if !is_disk_full || clock::mono().since(*since) < DISK_FULL_GRACE {
             return;
         }
+        // Advance the start of the grace period, so that it expires again after one interval.
         *since = since.after(DISK_FULL_EVICTION_INTERVAL);
         drop(unstored);
+        // A limit of 0 frees space however small the histories are.
         if let Err(error) = self.shrink_largest(0) {
             self.report_failure(format!("history: {error}"));
         }
@@ -147,8 +149,8 @@ impl Shared {
         if usage.histories.len() > 1 {
             // Shrink the oldest history first. An agent has several histories if its machine was
             // replaced.
-            let all = replay::histories(self.data())?;
-            usage.histories.sort_by_key(|id| all.iter().position(|(_, known, _)| known == id));
+            let oldest_first = replay::histories(self.data())?;
+            usage.histories.sort_by_key(|id| oldest_first.iter().position(|(_, other_id, _)| other_id == id));
         }
         for id in &usage.histories {
             if self.compact_oldest(*id)? {
@@ -172,8 +174,8 @@ impl Shared {
     /// history's size.
     fn compact_oldest(&self, id: Id) -> Result<bool> {
         let slot = self.history(id);
-        let found = lock(&slot).as_ref().and_then(History::next_to_compact);
-        let Some((segment, mut boundaries)) = found else { return Ok(false) };
+        let candidate = lock(&slot).as_ref().and_then(History::next_to_compact);
+        let Some((segment, mut boundaries)) = candidate else { return Ok(false) };
         let epoch = segment.base.epoch;
         let sequence_range = segment.base.last + 1..segment.last;
         for cursors in exported(self.data())? {
@@ -216,13 +218,13 @@ impl Shared {
         let mut outcome = Ok(());
         for id in ids {
             let slot = self.history(id);
-            let mut open = lock(&slot);
-            if open.is_none() {
+            let mut history_guard = lock(&slot);
+            if history_guard.is_none() {
                 let opened = History::reopen(self.data(), id);
-                *open =
+                *history_guard =
                     opened.map_err(|error| self.report_failure(format!("history: {error}"))).ok();
             }
-            if let Some(history) = open.as_mut() {
+            if let Some(history) = history_guard.as_mut() {
                 outcome = outcome.and(visit(history));
             }
         }

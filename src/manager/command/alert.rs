@@ -37,6 +37,8 @@ pub const PROGRAM: Program = Program {
     free_max: 2,
 };
 
+/// Runs `alert test NAME`. The running manager sends the test message, unless there is none or
+/// `--config` is given. In those cases it is sent directly, as the data directory's owner.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let name = match args.positionals() {
         [verb, name] if verb == "test" => name,
@@ -83,7 +85,8 @@ fn find_rule<'f>(fleet: &'f Fleet, name: &str) -> Result<&'f AlertRule> {
     })
 }
 
-/// Formats the result of sending a test alert. `start` is when the delivery began.
+/// Formats the result of sending a test alert, or returns the error if the delivery failed. `start`
+/// is when the delivery began.
 fn describe_result(
     rule: &AlertRule,
     result: Result<Receipt, DeliveryError>,

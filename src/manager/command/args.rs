@@ -75,8 +75,8 @@ pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit>
         // `remove --with-data` stays hidden.
         fleet_file::attach_catalogue(&mut fleet, &data, now)?;
     }
-    let part = silences::select_past(args.positionals(), &fleet)?;
-    Ok((fleet, part))
+    let selection = silences::select_past(args.positionals(), &fleet)?;
+    Ok((fleet, selection))
 }
 
 /// Returns the path of the data directory, which may not exist yet.

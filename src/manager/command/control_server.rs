@@ -47,6 +47,8 @@ fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
     handle_request(core, &words)
 }
 
+/// Carries out a control request, and returns the text of the response. The first of `words` names
+/// the request, and the rest are its arguments.
 fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     match words {
         [LOAD] => core.reload_now().map(|()| String::new()),

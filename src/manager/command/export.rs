@@ -38,11 +38,11 @@ pub const PROGRAM: Program = Program {
 };
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let (fleet, part) = selected_fleet_part(args)?;
+    let (fleet, selection) = selected_fleet_part(args)?;
     let (since, until) = period(args, clock::wall(), &command_zone(args, &fleet)?)?;
     let data = existing_data_dir(args)?;
     let mut out = BufWriter::new(io::stdout().lock());
-    write_records(&data, &fleet, &part, Span { from: since, until }, &mut out)?;
+    write_records(&data, &fleet, &selection, Span { from: since, until }, &mut out)?;
     cli::exit_on_write_error(out.flush());
     Ok(String::new())
 }
@@ -67,9 +67,9 @@ fn write_records(
         }
         let mut matcher = HistoryMatcher::new(&dir, &agent, &catalogue);
         let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
-        let mut seen = NameInterner::default();
+        let mut names = NameInterner::default();
         replay::lines(&dir, &clocks, window.from, |epoch, line| {
-            let Ok(mut record) = Record::parse_checked(line, &mut seen) else {
+            let Ok(mut record) = Record::parse_checked(line, &mut names) else {
                 return;
             };
             let at = clocks.manager_time(epoch, record.seq, record.at);
@@ -78,9 +78,9 @@ fn write_records(
                 return;
             }
             if let Body::Summary { of: summaries, .. } = &mut record.body {
-                summaries.retain(|sums| {
-                    let from = clocks.manager_time(epoch, record.seq, sums.from);
-                    is_selected(&matcher, selection, &sums.target, from)
+                summaries.retain(|target_summary| {
+                    let from = clocks.manager_time(epoch, record.seq, target_summary.from);
+                    is_selected(&matcher, selection, &target_summary.target, from)
                 });
             } else if !record.retain_targets(|name| is_selected(&matcher, selection, name, at)) {
                 return;
@@ -97,6 +97,7 @@ fn write_records(
                 push_line(&mut text, &agent, epoch, line);
             }
             if clocks.is_estimate(epoch, record.seq) {
+                // Remove the closing brace, so that another field can be appended.
                 text.truncate(text.len() - "}\n".len());
                 let _ = writeln!(text, r#","estimated":{}}}"#, at.0);
             }

@@ -202,11 +202,11 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
 /// account that macOS and Windows ignore case in file names, and that Windows reserves device
 /// names.
 fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
-    let known = || fleet.agents.iter().chain(&fleet.invited).map(|agent| &agent.name);
-    if known().any(|other| other == name) {
+    let agent_names = || fleet.agents.iter().chain(&fleet.invited).map(|agent| &agent.name);
+    if agent_names().any(|other| other == name) {
         return Ok(());
     }
-    if let Some(other) = known().find(|other| other.as_str().eq_ignore_ascii_case(name.as_str())) {
+    if let Some(other) = agent_names().find(|other| other.as_str().eq_ignore_ascii_case(name.as_str())) {
         return Err(Error::new(format!(
             "{name} differs from the agent {other} only in case: choose another name, or invite {other} to replace its machine"
         )));

@@ -41,6 +41,8 @@ pub const WRITE_KEYS: FileOperation = FileOperation("@write-keys", |path, text| 
     files::write_keys(path, &key::parse_file(text)?).map(|()| None)
 });
 
+/// Runs the `keygen` command. Writes a new key file and returns instructions for using it, or
+/// returns the keys themselves if `--out -` is given.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let rights = args.parsed("--rights", str::parse::<Rights>)?;
     let agent = args.parsed("--agent", str::parse::<Name>)?;
@@ -57,16 +59,16 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         None => (MASTER_FILE.to_string(), vec![Key::master(files::random_secret()?, rights)]),
         Some(agent) => (format!("{agent}.key"), derive_agent_keys(agent, args.get("--master"))?),
     };
-    let out = args.get("--out").unwrap_or(&default_file);
+    let out_path = args.get("--out").unwrap_or(&default_file);
     let contents: String = keys.iter().map(Key::line).collect();
-    if out == "-" {
+    if out_path == "-" {
         return Ok(contents);
     }
-    WRITE_KEYS.run(Path::new(out), contents.as_bytes())?;
+    WRITE_KEYS.run(Path::new(out_path), contents.as_bytes())?;
 
     let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
     let ids = ids.join(" and ");
-    let file = text::escape(out);
+    let file = text::escape(out_path);
     Ok(match agent {
         None => format!(
             "{file}: a new master key, {ids}, rights {rights}\n\

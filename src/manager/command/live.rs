@@ -46,6 +46,9 @@ fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resul
     Ok(())
 }
 
+/// Repeatedly requests a frame from the manager and draws it, until the user leaves or the input
+/// ends. If the first request fails, prints the error and returns. After that, failed requests are
+/// retried while the last frame stays on the screen.
 fn draw_frames(
     ask: &AskManager,
     lines: &Lines,
@@ -63,12 +66,12 @@ fn draw_frames(
     let mut last_frame = String::new();
     let mut unreachable_since = None;
 
-    for count in 1.. {
+    for frame_number in 1.. {
         let previous_size = terminal;
-        if count % FRAMES_PER_SIZE_CHECK == 0 {
+        if frame_number % FRAMES_PER_SIZE_CHECK == 0 {
             terminal = size();
         }
-        if terminal != previous_size || count % FRAMES_PER_REDRAW == 0 {
+        if terminal != previous_size || frame_number % FRAMES_PER_REDRAW == 0 {
             screen.invalidate();
         }
 

@@ -89,8 +89,8 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         Some(word) if !word.starts_with('-') => word.to_string(),
         _ => String::new(),
     };
-    let found = COMMANDS.iter().find(|(program, _)| program.command() == name);
-    let Some((program, command)) = found else {
+    let entry = COMMANDS.iter().find(|(program, _)| program.command() == name);
+    let Some((program, command)) = entry else {
         return cli::run(&serve::MENU, Vec::new(), |_| Err(unknown_command(&name)));
     };
     if !name.is_empty() {

@@ -71,6 +71,7 @@ struct RehearsalRequest {
 
 object_fields!(RehearsalRequest: since, until, zone, json, path, before, file);
 
+/// Runs the `rehearse` command. The replay itself runs as the data directory's owner.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let path = absolute_path(&fleet_path(args)?);
     let zone = match requested_zone(args)? {
@@ -116,6 +117,9 @@ impl RehearsalRequest {
         Ok(text::escape_lines(&String::from_utf8_lossy(&output)))
     }
 
+    /// Replays the history in `data` against the baseline and the candidate alert rules, and
+    /// returns the result as text or JSON. Both default to the current fleet file. Fails if neither
+    /// has an alert receiver.
     fn execute(&self, data: &Path) -> Result<String> {
         let now = clock::wall();
         let current = fleet_file::read_with_catalogue(data, Path::new(&self.path), now)?;

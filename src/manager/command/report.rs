@@ -49,6 +49,8 @@ SITE shows how long each agent's line, LAN, host or process was down.
     free_max: PATTERNS_MAX,
 };
 
+/// Runs the `report` command, which builds a report from the stored history and returns it in the
+/// requested format. It works without a running manager.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let format = requested_format(args)?;
     let unobserved = args.value("--unobserved", str::parse)?;
@@ -56,11 +58,11 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let fleet = invitations::load_active_fleet(&data, &path)?;
     let period = requested_period(args, &command_zone(args, &fleet)?)?;
-    let part = select_past(args.positionals(), &fleet)?;
+    let selection = select_past(args.positionals(), &fleet)?;
     let patterns = resolve_patterns(args.positionals(), &fleet)?;
     let request = ReportRequest { unobserved, ..period.for_customer(&fleet, &patterns) };
 
-    let report = build(&data, &fleet.into(), request, &part)?;
+    let report = build(&data, &fleet.into(), request, &selection)?;
     if format == Format::Csv && !report.is_final() {
         // CSV has no field for the warning that the report is not final, so print it to stderr.
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());

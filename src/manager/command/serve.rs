@@ -196,7 +196,8 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     })
 }
 
-/// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.
+/// Starts the control socket and, if they are configured, the listeners for agents and for HTTP,
+/// whose addresses it prints. Without an HTTP listener, it also starts the site archiver.
 fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
     if core.options.key_rule == KeyRule::Waived {
         log::line(

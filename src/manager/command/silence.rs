@@ -52,7 +52,8 @@ pub const UNSILENCE: Program = Program {
     free_max: PATTERNS_MAX,
 };
 
-/// Runs the `silence` command inside the running manager.
+/// Runs the `silence` command inside the running manager. Without patterns, it lists the current
+/// and upcoming silences and maintenance windows instead of adding a silence.
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let zone = command_zone(args, &core.fleet())?;
     if args.positionals().is_empty() {

@@ -81,8 +81,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 
     // Leave one line free for the shell's prompt.
     let fits = size.is_none_or(|size| full.lines().count() < size.rows);
-    let has_form = ["--all", "--short", "--json"].into_iter().any(|name| args.flag(name));
-    if fits || has_form || !args.positionals().is_empty() {
+    let has_format_flag = ["--all", "--short", "--json"].into_iter().any(|name| args.flag(name));
+    if fits || has_format_flag || !args.positionals().is_empty() {
         return Ok(full);
     }
     request.insert(1, "--short");
@@ -214,10 +214,10 @@ fn selected_status(
         }
     }
 
-    let part = silences::select_part(&[selector.to_string()], &core.fleet())?;
-    snapshot.rows.retain(|row| part.has_target(&row.target) && part.has_agent(&row.agent));
-    snapshot.agents.retain(|agent| part.has_agent(&agent.name));
-    snapshot.invited.retain(|(agent, _)| part.has_agent(agent));
+    let selection = silences::select_part(&[selector.to_string()], &core.fleet())?;
+    snapshot.rows.retain(|row| selection.has_target(&row.target) && selection.has_agent(&row.agent));
+    snapshot.agents.retain(|agent| selection.has_agent(&agent.name));
+    snapshot.invited.retain(|(agent, _)| selection.has_agent(agent));
     Ok(tables(&snapshot, &[], &[], columns))
 }
 

@@ -23,6 +23,8 @@ pub const PROGRAM: Program = Program {
     free_max: 1,
 };
 
+/// Runs the `validate` command. Returns a summary of the fleet file followed by any warnings, or
+/// fails with a list of its problems.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let path = match args.positionals().first() {
         Some(path) => PathBuf::from(path),

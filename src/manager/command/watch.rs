@@ -44,6 +44,8 @@ pub const PROGRAM: Program = Program {
     free_max: TARGETS_MAX,
 };
 
+/// Runs the `watch` command. On a terminal, it shows the live view until the user leaves.
+/// Otherwise, it prints each new record as a line of JSON until stdout is closed.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let zone = requested_zone(args)?;
     let temporary =
@@ -102,6 +104,7 @@ fn start_temporary_manager(args: &Args) -> Result<TempDir, EarlyExit> {
 
 /// Prints each new record as a line of JSON until stdout is closed.
 fn print_records(data: &Path) -> Result<()> {
+    // `Wall::LAST` starts at the current end of each history, which skips existing records.
     let mut tail = Tail::new(data, positions(data, Wall::LAST)?);
     loop {
         let mut out = String::new();

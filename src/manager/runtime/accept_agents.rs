@@ -33,7 +33,9 @@ pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
     Ok(bound)
 }
 
-/// Runs the handshake, and then hands the connection over to the `Link` that manages the agent.
+/// Runs the handshake, and then hands the connection over to the `Link` that manages the agent. If
+/// the agent presents an invitation instead, it is exchanged for a permanent key and the connection
+/// is closed.
 fn handle_connection(
     core: &Arc<Core>,
     limiter: &Arc<ConnectionLimiter>,
@@ -49,7 +51,7 @@ fn handle_connection(
     // joining with an invitation.
     let agent_name = OnceCell::new();
     let link = OnceCell::new();
-    let answered = channel::accept_proven(
+    let handshake = channel::accept_proven(
         stream,
         &core.me(),
         |open| {
@@ -60,20 +62,20 @@ fn handle_connection(
             if let Some(key) = find_invitation(core, name, open) {
                 return Ok(Some(key));
             }
-            let (found, key) = find_link(core, name, open, peer.ip())?;
-            link.get_or_init(|| found);
+            let (agent_link, key) = find_link(core, name, open, peer.ip())?;
+            link.get_or_init(|| agent_link);
             Ok(key)
         },
-        |theirs, key, fresh| {
+        |remote, key, session_secret| {
             if let Some(link) = link.get() {
-                return link.check_instance(&theirs.hello);
+                return link.check_instance(&remote.hello);
             }
-            let origin = Origin::new(peer.ip(), local.ip(), theirs.addr);
-            redeem_invitation(core, &theirs.hello.name, origin, key, *fresh)
+            let origin = Origin::new(peer.ip(), local.ip(), remote.addr);
+            redeem_invitation(core, &remote.hello.name, origin, key, *session_secret)
                 .map_err(|error| Refusal::with_reply(error.to_string()))
         },
     );
-    match (answered, agent_name.get()) {
+    match (handshake, agent_name.get()) {
         (Ok((channel, ())), Some(name)) => {
             pass.record_authenticated(channel.key.is_some());
             match link.get() {
@@ -129,7 +131,7 @@ fn find_link(
     core: &Core,
     name: &Name,
     open: &Open,
-    from: IpAddr,
+    peer_ip: IpAddr,
 ) -> Result<(Arc<Link>, Option<Key>), Refusal> {
     let Some(link) = core.link_named(name).filter(|link| !link.is_leaving()) else {
         let is_invited = core.fleet().invited.iter().any(|agent| agent.name == *name);
@@ -142,7 +144,7 @@ fn find_link(
         return Err(Refusal::unauthenticated(text));
     }
     let may_lack_key =
-        from.to_canonical().is_loopback() || core.options.key_rule == KeyRule::Waived;
+        peer_ip.to_canonical().is_loopback() || core.options.key_rule == KeyRule::Waived;
     if link.key_file.is_none() && !may_lack_key {
         return Err(Refusal::unauthenticated(format!(
             "it connects from another host without a key: run tcpmon-manager invite {name}"

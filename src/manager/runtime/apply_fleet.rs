@@ -74,16 +74,16 @@ impl Core {
     /// Returns a link (connection handler) for each agent in the fleet, reusing existing ones. A
     /// new link is idle until its agent's configuration is set.
     fn links_for(self: &Arc<Core>, fleet: &Fleet) -> Result<Links> {
-        let known = lock(&self.links).clone();
+        let existing = lock(&self.links).clone();
         let mut links = Links::new();
         for agent in &fleet.agents {
-            match self.link_for(fleet, agent, known.get(&agent.name)) {
+            match self.link_for(fleet, agent, existing.get(&agent.name)) {
                 Ok(link) => {
                     links.insert(agent.name.clone(), link);
                 }
                 Err(error) => {
                     // On failure, stop the connection handlers that this call has already started.
-                    for link in links_not_in(&links, &known) {
+                    for link in links_not_in(&links, &existing) {
                         link.stop();
                     }
                     return Err(error);
@@ -102,25 +102,27 @@ impl Core {
         existing: Option<&Arc<Link>>,
     ) -> Result<Arc<Link>> {
         let name = &agent.name;
-        let joined = invitations::key_file_of(self.data(), agent);
-        let path = joined.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
+        let join_key_path = invitations::key_file_of(self.data(), agent);
+        let path = join_key_path.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
         let holder = KeyHolder::ManagerOf(name.clone());
         let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
 
-        let saved = match existing {
+        let state = match existing {
             Some(link) if is_reusable(link, agent, key_file.as_ref()) => {
                 return Ok(Arc::clone(link));
             }
             Some(link) => link.state(),
             None => AgentState::load_own(self.data(), name)?.unwrap_or_default(),
         };
-        Link::start(self, name.clone(), agent.contact.clone(), key_file, saved)
+        Link::start(self, name.clone(), agent.contact.clone(), key_file, state)
     }
 
-    /// Installs the new agent connection handlers, and stops those that are no longer needed.
+    /// Installs the new agent connection handlers, and stops those that are no longer needed. A
+    /// removed agent is told to stop probing, and the recent history of each added agent is
+    /// replayed to restore its target states.
     fn replace_links(&self, fleet: &Fleet, links: &Links) {
-        let before = std::mem::replace(&mut *lock(&self.links), links.clone());
-        for link in links_not_in(&before, links) {
+        let previous = std::mem::replace(&mut *lock(&self.links), links.clone());
+        for link in links_not_in(&previous, links) {
             // Treat the agent as renamed rather than removed if the new fleet has an agent at the
             // same address.
             let is_renamed = link.contact != Contact::DialsIn
@@ -128,7 +130,7 @@ impl Core {
             if is_renamed || links.contains_key(&link.name) { link.stop() } else { link.leave() }
         }
         let histories = replay::histories(self.data());
-        for link in links.values().filter(|link| !before.contains_key(&link.name)) {
+        for link in links.values().filter(|link| !previous.contains_key(&link.name)) {
             let replayed = match &histories {
                 Ok(histories) => self.replay_history(fleet, link, histories),
                 Err(error) => Err(error.clone()),
@@ -150,6 +152,7 @@ impl Core {
         let agent = &link.name;
         let state = link.state();
         let now = self.now();
+        // `Wall(0)` means that the agent's state has never been saved.
         let until = if state.saved == Wall(0) { now } else { state.saved.min(now) };
         let since = until.before(fleet.lookback());
         self.board().set_replay_start(agent, since);
@@ -174,8 +177,8 @@ impl Core {
             )?;
         }
         let mut board = self.board();
-        for known in &state.states {
-            board.restore_row(agent, known, state.saved);
+        for row_state in &state.states {
+            board.restore_row(agent, row_state, state.saved);
         }
         Ok(())
     }
@@ -224,7 +227,7 @@ impl Core {
     /// Reloads the fleet file if it has changed. A failed load is always retried, because the cause
     /// may be in a file that the fleet file refers to.
     pub(super) fn reload_if_changed(self: &Arc<Core>) {
-        let FleetFile { path: Some(path), stamp: before, error, .. } = lock(&self.file).clone()
+        let FleetFile { path: Some(path), stamp: previous_stamp, error, .. } = lock(&self.file).clone()
         else {
             return;
         };
@@ -232,7 +235,7 @@ impl Core {
         // Reload the fleet file if the system clock was stepped, in either direction, and the
         // recorded time of a fleet edit is now wrong. Reloading corrects that time.
         let is_misdated = self.fleet().catalogue.is_misdated(self.now());
-        if stamp == before && error.is_none() && !is_misdated {
+        if stamp == previous_stamp && error.is_none() && !is_misdated {
             return;
         }
         let changed = format!("{} changed on disk", path.display());

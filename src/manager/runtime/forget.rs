@@ -29,7 +29,8 @@ impl Core {
     /// group.
     ///
     /// `names` lists the agents, groups and receivers that were removed along with the targets.
-    /// Their names are hidden too, unless they are still in use.
+    /// Their names are hidden too, unless they are still in use. The keys of those agents are
+    /// deleted, and so are their histories if no other target needs them.
     ///
     /// # Errors
     ///

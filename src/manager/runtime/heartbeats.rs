@@ -127,6 +127,8 @@ enum Receiver {
     DisconnectedAgent(Name),
 }
 
+/// Returns a message that shows how a job calls the URL of the heartbeat check `name`, or that
+/// explains what to do if `receiver` can't accept check-ins yet.
 fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
     match receiver {
         Receiver::Manager(Some(address)) if address.ip().is_loopback() => format!(

@@ -181,6 +181,8 @@ impl Core {
         }
     }
 
+    /// Writes the catalogue and the copy of the fleet file to the data directory, unless they are
+    /// already saved. Does nothing if no fleet file has been loaded.
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
         // Save the catalogue, which records changes to the fleet, before overwriting the saved copy
@@ -205,7 +207,9 @@ impl Core {
         }
     }
 
-    /// Runs one housekeeping round. Rounds are numbered from 1.
+    /// Runs one housekeeping round: reloads a changed fleet file, lifts the silences of recovered
+    /// targets, checks the agents' keys and saves pending state. Every `RETAIN_ROUNDS` rounds, it
+    /// also enforces the history limit. Rounds are numbered from 1.
     pub(super) fn run_housekeeping(self: &Arc<Core>, round: u64) {
         self.reload_if_changed();
         self.save_fleet_copy();
@@ -310,8 +314,8 @@ impl Core {
         board.receivers = receivers;
         board.storing_manager = self.is_storing().then(|| self.options.name.clone());
         let muted = silences.muted(&fleet, now);
-        let has_events = rounds.run_round(&mut board, &muted, now, |look: &BoardView<'_>| {
-            self.receivers.observe(&self.options.name, look)
+        let has_events = rounds.run_round(&mut board, &muted, now, |view: &BoardView<'_>| {
+            self.receivers.observe(&self.options.name, view)
         });
         let overruled = board.overrule_guesses(now);
         drop(board);

@@ -35,8 +35,8 @@ impl Core {
         let fleet = self.fleet();
         let mut names = Vec::new();
         let mut pins = Vec::new();
-        let found = self.board().targets_to_pin(origin);
-        for ProbedFrom { target, agents } in found {
+        let candidates = self.board().targets_to_pin(origin);
+        for ProbedFrom { target, agents } in candidates {
             if let Some(entry) = fleet.target(&target).filter(|entry| entry.probers().is_none()) {
                 pins.push(Pin::new(entry, agents));
                 names.push(target);
@@ -50,6 +50,8 @@ impl Core {
             fleet_file::change(&path, KeyRule::Waived, |fleet| Ok(pins::apply(&pins, fleet)));
         let (saved, outcome) = match written {
             Ok(_) => (Ok(()), format!("\"agents\" was added to them in {}", path.display())),
+            // Fall back to the data directory only if the fleet file is valid, because the pins
+            // take effect by reloading it.
             Err(error) if fleet_file::read(&path).is_err() => (Err(error), String::new()),
             Err(error) => (
                 pins::save(self.data(), &pins),
@@ -96,6 +98,8 @@ impl Core {
         lines
     }
 
+    /// Returns a warning that lists the targets whose restriction to certain agents is saved only
+    /// in the data directory, and not in the fleet file. Returns `None` if there are none.
     fn unwritten_pins_warning(&self) -> Option<String> {
         if !pins::are_saved(self.data()) {
             return None;

@@ -91,12 +91,12 @@ impl Muted<'_> {
         // If `at` is in the past, look up the name that the target had then. Maintenance windows
         // are matched against that name, whereas silences are always matched against the current
         // one.
-        let past = self.others.filter(|_| at != self.now);
-        let known = past.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
-        let historical = known.map_or(target, |known| known.name_and_group_at(at));
+        let historical_context = self.others.filter(|_| at != self.now);
+        let catalogued = historical_context.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
+        let historical = catalogued.map_or(target, |catalogued| catalogued.name_and_group_at(at));
         for &(cause, patterns) in active {
-            let named = if cause == Cause::Silence { target } else { historical };
-            if any_matches(patterns, named) {
+            let name_and_group = if cause == Cause::Silence { target } else { historical };
+            if any_matches(patterns, name_and_group) {
                 return Some(cause);
             }
         }
@@ -250,6 +250,10 @@ impl Silences {
 
     /// Adds a separate silence for each target pattern in `new`, and returns a message that
     /// describes them.
+    ///
+    /// An existing silence for the same pattern ends when the new one starts. Once there are
+    /// `SILENCES_MAX` silences, the oldest one that ends by then is deleted, and the call fails if
+    /// there is none.
     fn silence(&mut self, new: MutePeriod, now: Wall, zone: &Zone) -> Result<String> {
         for pattern in &new.targets {
             for old in &mut self.silences {
@@ -297,7 +301,8 @@ impl Silences {
             .collect()
     }
 
-    /// Lifts the silences that `requested` selects, or all of them if it is `None`.
+    /// Lifts the silences that `requested` selects, or all of them if it is `None`, and returns a
+    /// confirmation. Fails without lifting any if a requested pattern selects no silence.
     fn unsilence(&mut self, requested: Option<&[Pattern]>, now: Wall) -> Result<String> {
         let unexpired = self.silences.iter().filter(|silence| silence.until > now);
         let silenced: Vec<Pattern> =
@@ -405,11 +410,11 @@ pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>>
         let at_address =
             fleet.targets.iter().filter(|target| address.as_ref() == Ok(&target.full_address()));
         let names = at_address.map(|target| target.name.as_str()).chain([&**text]);
-        let found: Vec<Pattern> = names.filter_map(|name| name.parse().ok()).collect();
-        if found.is_empty() {
+        let resolved: Vec<Pattern> = names.filter_map(|name| name.parse().ok()).collect();
+        if resolved.is_empty() {
             return Err(Error::new(fleet.no_match_message(text)));
         }
-        patterns.extend(found);
+        patterns.extend(resolved);
     }
     Ok(patterns)
 }

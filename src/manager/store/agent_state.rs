@@ -121,6 +121,9 @@ impl AgentState {
 
     /// Records the start of a disconnection. `heard` is when the agent's last message arrived,
     /// `from` is when the disconnection was noticed, and `text` is the reason.
+    ///
+    /// If there are too many brief or too many long disconnections, the oldest of that kind is
+    /// dropped.
     pub fn record_disconnect(&mut self, heard: Wall, from: Wall, text: &str) {
         for (is_brief, limit) in [(true, BRIEF_AWAY_MAX), (false, LONG_AWAY_MAX)] {
             let count = self.away.iter().filter(|away| away.is_brief() == is_brief).count();

@@ -99,8 +99,11 @@ impl EarlierRecords {
         self.found.get(name).cloned()
     }
 
+    /// Reads one segment, and remembers the latest `began` record of each target that hasn't been
+    /// found in a later segment. Lost or unreadable records end the backward search, because they
+    /// may have superseded anything before them.
     fn search(&mut self, dir: &Path, segment: &SegmentName, catalogue: &Catalogue) {
-        let mut found = HashMap::new();
+        let mut in_segment = HashMap::new();
         let mut has_lost_records = false;
         let walked = walk(dir, from_ref(segment), |item| {
             let record = match item {
@@ -114,12 +117,12 @@ impl EarlierRecords {
                 Some((at, Body::Began { target, address, resumed, .. })) => {
                     if catalogue.knows(&target) {
                         let since = (!resumed).then(|| at.offset_by(self.offset_ms));
-                        found.insert(target, Probing { address, since });
+                        in_segment.insert(target, Probing { address, since });
                     }
                 }
                 Some((_, Body::Gap { why: GapReason::Summarised, .. })) => {}
                 Some((_, Body::Gap { .. })) | None => {
-                    found.clear();
+                    in_segment.clear();
                     has_lost_records = true;
                 }
                 Some(_) => {}
@@ -128,7 +131,7 @@ impl EarlierRecords {
         if has_lost_records || walked.is_err() {
             self.unread.clear();
         }
-        for (name, probing) in found {
+        for (name, probing) in in_segment {
             self.found.entry(name).or_insert(probing);
         }
     }

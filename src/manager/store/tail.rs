@@ -49,10 +49,10 @@ pub fn exported(data: &Path) -> Result<Vec<Positions>> {
 /// Returns the positions at which a [`Tail`] must start in order to read all records from the time
 /// `since` onwards. If `since` is [`Wall::LAST`], returns the current end of each history.
 pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
-    let mut places = Positions::new();
+    let mut start_positions = Positions::new();
     for (agent, id, dir) in histories(data)? {
         let epochs = epochs(&dir)?;
-        let firsts = match since {
+        let first_indices = match since {
             Wall::LAST => epochs.iter().map(Vec::len).collect(),
             _ => first_since(
                 &dir,
@@ -61,15 +61,15 @@ pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
                 since,
             ),
         };
-        for (segments, first) in epochs.iter().zip(firsts) {
+        for (segments, first) in epochs.iter().zip(first_indices) {
             let last = match segments.get(first) {
                 Some(segment) => segment.first - 1,
                 None => last_number(&dir, segments)?,
             };
-            places.insert((id, segments[0].epoch), last);
+            start_positions.insert((id, segments[0].epoch), last);
         }
     }
-    Ok(places)
+    Ok(start_positions)
 }
 
 /// A record, or a range of missing records, that a [`Tail`] has found.
@@ -107,10 +107,10 @@ struct OpenSegment {
 }
 
 impl Tail {
-    /// Creates a `Tail` that resumes reading after the positions in `places`. If `places` has no
-    /// position for one of an agent's runs, that run is read from its first record.
-    pub fn new(data: &Path, places: Positions) -> Tail {
-        Tail { data: data.to_path_buf(), positions: places, open: HashMap::new(), turn: 0 }
+    /// Creates a `Tail` that resumes reading after `positions`. A run that has no position is read
+    /// from its first record.
+    pub fn new(data: &Path, positions: Positions) -> Tail {
+        Tail { data: data.to_path_buf(), positions, open: HashMap::new(), turn: 0 }
     }
 
     /// Calls `each` for everything that was appended since the last call. Returns whether there may
@@ -130,16 +130,16 @@ impl Tail {
         let mut seen = HashSet::new();
         let mut has_more = false;
         for (index, (agent, id, dir)) in histories.into_iter().enumerate() {
-            let groups = epochs(&dir)?;
-            seen.extend(groups.iter().map(|segments| (id, segments[0].epoch)));
-            for segments in &groups {
+            let runs = epochs(&dir)?;
+            seen.extend(runs.iter().map(|segments| (id, segments[0].epoch)));
+            for segments in &runs {
                 let key = (id, segments[0].epoch);
-                let mut left = max_lines;
+                let mut lines_left = max_lines;
                 let mut flow = ControlFlow::Continue(());
                 let was_stopped = self.read_epoch(key, &dir, segments, |span, line| {
-                    left -= usize::from(line.is_some());
+                    lines_left -= usize::from(line.is_some());
                     flow = each(Appended { agent: &agent, id, epoch: key.1, span, line });
-                    left > 0 && flow.is_continue()
+                    lines_left > 0 && flow.is_continue()
                 });
                 if flow.is_break() {
                     self.turn = first + index + 1;
@@ -149,7 +149,7 @@ impl Tail {
                     has_more = true;
                     break;
                 }
-                if groups.last() != Some(segments) {
+                if runs.last() != Some(segments) {
                     self.open.entry(key).and_modify(|open| open.scanner = None);
                 }
             }
@@ -196,12 +196,12 @@ impl Tail {
         let first_segment = segments.iter().rposition(|s| s.first <= next).unwrap_or(0);
         for segment in &segments[first_segment..] {
             let path = dir.join(&segment.name);
-            let bytes = files::stamp(&path).map_or(0, |found| found.bytes);
-            let known = self.open.get_mut(&key).filter(|open| open.path == path);
-            if known.as_ref().is_some_and(|open| open.seen_bytes == bytes) {
+            let bytes = files::stamp(&path).map_or(0, |file| file.bytes);
+            let current = self.open.get_mut(&key).filter(|open| open.path == path);
+            if current.as_ref().is_some_and(|open| open.seen_bytes == bytes) {
                 continue;
             }
-            let scanner = known.and_then(|open| open.scanner.take());
+            let scanner = current.and_then(|open| open.scanner.take());
             let Some(mut scanner) = scanner.or_else(|| Scanner::open(&path, next).ok()) else {
                 return false;
             };
@@ -218,6 +218,7 @@ impl Tail {
             };
             next = scanner.next;
             self.positions.insert(key, next - 1);
+            // A size of 0 makes the next call continue with this segment, even if it hasn't grown.
             let seen_bytes = if reached_end { bytes } else { 0 };
             let scanner = (reached_end || !wants_more).then_some(scanner);
             self.open.insert(key, OpenSegment { path, scanner, seen_bytes });

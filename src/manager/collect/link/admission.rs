@@ -17,9 +17,9 @@ impl Link {
     /// Ends the current session if the key that authenticated it has been removed from the key
     /// file.
     pub fn check_key(&self) {
-        let used = lock(&self.inner).session.as_ref().and_then(|live| live.key);
+        let session_key = lock(&self.inner).session.as_ref().and_then(|session| session.key);
         let Some(keys) = self.current_keys() else { return };
-        if used.is_some_and(|id| keys.iter().all(|key| key.id() != id)) {
+        if session_key.is_some_and(|id| keys.iter().all(|key| key.id() != id)) {
             self.end_session("its key was removed");
         }
     }
@@ -63,7 +63,7 @@ impl Link {
             )));
         }
         let mut inner = lock(&self.inner);
-        if key.is_none() || inner.state.id.is_none_or(|known| known == id) {
+        if key.is_none() || inner.state.id.is_none_or(|saved_id| saved_id == id) {
             return Ok(());
         }
         let now = clock::mono();

@@ -171,10 +171,10 @@ impl Link {
     }
 
     /// Ends the session, if there is one. Only the first reason is kept.
-    fn end_session(&self, why: &str) {
-        if let Some(live) = &mut lock(&self.inner).session {
-            live.end_reason.get_or_insert_with(|| why.to_string());
-            if let Some(socket) = &live.socket {
+    fn end_session(&self, reason: &str) {
+        if let Some(session) = &mut lock(&self.inner).session {
+            session.end_reason.get_or_insert_with(|| reason.to_string());
+            if let Some(socket) = &session.socket {
                 channel::shut_down(socket);
             }
         }
@@ -183,7 +183,7 @@ impl Link {
 
     /// Returns whether there is no session, or the session is being ended.
     fn is_session_over(&self) -> bool {
-        lock(&self.inner).session.as_ref().is_none_or(|live| live.end_reason.is_some())
+        lock(&self.inner).session.as_ref().is_none_or(|session| session.end_reason.is_some())
     }
 
     /// Hands an incoming connection to the link, replacing any previous connection.
@@ -242,7 +242,8 @@ impl Link {
     fn run(self: Arc<Link>) {
         let mut failures = 0;
         let mut key_index = 0;
-        let mut reported = String::new();
+        let mut initial_error = String::new();
+        // Don't connect until the agent's configuration has been set.
         self.wait_for(NEVER, |inner| inner.wanted.is_some().then_some(()));
         if self.contact == Contact::DialsIn && self.manager.options.listen.is_none() {
             let why = "it dials in, and this manager does not listen: start it with --listen";
@@ -273,29 +274,29 @@ impl Link {
             // The agent was reachable if the connection succeeded or if `key_index` changed,
             // because `dial` moves on to another key only after the agent has refused one.
             let is_reached = channel.is_ok() || key_index != previous_key_index;
-            let Err(ended) = channel.and_then(|channel| self.session(channel));
+            let Err(error) = channel.and_then(|channel| self.session(channel));
             if lock(&self.inner).renews {
                 lock(&self.inner).session = None;
                 continue;
             }
-            let (was_connected, text) = self.record_disconnect(&ended.to_string());
+            let (was_connected, reason) = self.record_disconnect(&error.to_string());
             if was_connected {
                 self.manager.clear_failures(&format!("agent {}: ", self.name));
             }
-            if was_connected || reported.is_empty() {
+            if was_connected || initial_error.is_empty() {
                 // Don't log a lost connection or the first failure to connect, because both are
                 // already reported as events.
-                reported = text;
-            } else if is_reached && text != reported && !self.is_stopped() {
+                initial_error = reason;
+            } else if is_reached && reason != initial_error && !self.is_stopped() {
                 // Log a repeated failure only if the agent was reachable. If a reachable agent
                 // fails to establish a session, it usually has the wrong key.
-                self.manager.report_failure(format!("agent {}: {text}", self.name));
+                self.manager.report_failure(format!("agent {}: {reason}", self.name));
             }
             // Use the shortest reconnect delay after a successful connection. Also use it if the
             // agent connects to the manager, because the agent then applies its own backoff and
             // this delay is only a safeguard.
-            let is_short = was_connected || self.contact == Contact::DialsIn;
-            failures = if is_short { 1 } else { failures + 1 };
+            let uses_shortest_delay = was_connected || self.contact == Contact::DialsIn;
+            failures = if uses_shortest_delay { 1 } else { failures + 1 };
             let until = clock::mono().after(backoff_delay(failures, clock::random()));
             self.wait_for(until, |_| None::<()>);
         }
@@ -309,9 +310,9 @@ impl Link {
             if self.is_stopped() || clock::mono() >= until {
                 return None;
             }
-            let found = poll(&mut lock(&self.inner));
-            if found.is_some() {
-                return found;
+            let value = poll(&mut lock(&self.inner));
+            if value.is_some() {
+                return value;
             }
             self.notifier.wait(generation, until);
         }
@@ -319,22 +320,26 @@ impl Link {
 
     /// Records the end of a session, or a failed attempt to start one. Returns whether the agent
     /// had been connected, and the reason for the disconnect.
-    fn record_disconnect(&self, text: &str) -> (bool, String) {
+    ///
+    /// The returned reason is the one given to `end_session`, if any, and otherwise `reason`. If
+    /// the agent was being removed from the fleet, this also stops the link.
+    fn record_disconnect(&self, reason: &str) -> (bool, String) {
         let mut inner = lock(&self.inner);
         let was_connected = std::mem::take(&mut inner.shown.connected);
         if was_connected {
             inner.shown.since = self.manager.now();
         }
         let is_leaving = std::mem::take(&mut inner.is_leaving);
-        let live = inner.session.take();
-        let text = live.and_then(|live| live.end_reason).unwrap_or(text.to_string());
+        let session = inner.session.take();
+        let reason = session.and_then(|session| session.end_reason).unwrap_or(reason.to_string());
         if was_connected {
             let now = self.manager.now();
             let last_seen = inner.shown.last_seen.unwrap_or(now);
-            inner.state.record_disconnect(last_seen, now, &text);
+            inner.state.record_disconnect(last_seen, now, &reason);
             inner.has_unsaved_absence = true;
         }
-        inner.shown.last_error.clone_from(&text);
+        inner.shown.last_error.clone_from(&reason);
+        // Make any pending configuration due as soon as the agent reconnects.
         inner.offer_at = Mono(0);
         inner.unsaved = true;
         drop(inner);
@@ -342,23 +347,23 @@ impl Link {
             self.end_after_leaving("it may still be probing");
         }
         self.publish();
-        (was_connected, text)
+        (was_connected, reason)
     }
 
     /// Starts a session from the agent's `hello`, after checking its ID.
     ///
-    /// `at` holds the manager's clock readings from when the `hello` was requested and when it
-    /// arrived. They are used to estimate the clock skew.
+    /// `hello_times` holds the manager's clock readings from when the `hello` was requested and
+    /// when it arrived. They are used to estimate the clock skew.
     fn begin_session(
         &self,
         hello: &Hello,
         key: Option<&Key>,
-        at: [Wall; 2],
+        hello_times: [Wall; 2],
         socket: Option<TcpStream>,
     ) -> Result<()> {
         self.check_id(hello.id, key)?;
         let mut inner = lock(&self.inner);
-        inner.state.record_hello(hello.id, hello.at, at);
+        inner.state.record_hello(hello.id, hello.at, hello_times);
         inner.reads_only = only_reads(key);
         if inner.reads_only {
             inner.shown.rejected = None;
@@ -379,12 +384,12 @@ impl Link {
 
     /// Runs one session. Always returns an error, which says why the session ended.
     fn session(self: &Arc<Link>, mut channel: Channel) -> Result<Infallible> {
-        let at = [channel.hello_requested_at, channel.hello_received_at]
+        let hello_times = [channel.hello_requested_at, channel.hello_received_at]
             .map(|mono| lock(&self.manager.time).at(mono));
         let socket =
             channel.writer.stream.try_clone().context(|| format!("serve {}", self.name))?;
         if let Err(error) =
-            self.begin_session(&channel.peer, channel.key.as_ref(), at, Some(socket))
+            self.begin_session(&channel.peer, channel.key.as_ref(), hello_times, Some(socket))
         {
             channel.refuse(&error.to_string());
             return Err(error);
@@ -404,16 +409,16 @@ impl Link {
         let link = Arc::clone(self);
         let sender = threads::start("send", STACK_BYTES, move || link.send(writer))?;
         let mut intake = Intake::new(self);
-        let Err(ended) = intake.read(&mut reader);
+        let Err(end_reason) = intake.read(&mut reader);
         intake.finish();
         if reader.is_closed && !self.is_session_over() {
             // Update `last_seen`, because an agent that closed the connection itself was still
             // reachable just now.
             lock(&self.inner).shown.last_seen = Some(self.manager.now());
         }
-        self.end_session(&ended.to_string());
+        self.end_session(&end_reason.to_string());
         sender.join();
-        Err(ended)
+        Err(end_reason)
     }
 
     /// Sends keepalives, acknowledgements and configurations until the session is over.

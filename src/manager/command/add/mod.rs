@@ -84,6 +84,8 @@ pub const REMOVE: Program = Program {
     free_max: TARGETS_MAX,
 };
 
+/// Runs the `add` command, which adds the targets from the command line or stdin to the fleet file.
+/// Creates the file if necessary, and makes the running manager reload it.
 pub fn add(args: &Args) -> Result<String, EarlyExit> {
     let is_list = args.positionals() == ["-"];
     let mut rows = match args.positionals() {
@@ -212,6 +214,8 @@ fn with_explicit_pings(words: &[String]) -> Vec<String> {
     rewritten
 }
 
+/// Runs the `remove` command, which removes the matching targets from the fleet file. Their history
+/// is kept unless `--with-data` is given.
 pub fn remove(args: &Args) -> Result<String, EarlyExit> {
     let patterns = args.positionals();
     if patterns.is_empty() {
@@ -375,6 +379,8 @@ impl fmt::Display for AddOutcome {
 type TargetIndex = HashMap<String, Vec<usize>>;
 
 /// Adds a target for each input row that isn't in the fleet yet.
+///
+/// Rows that are invalid or unsupported are skipped, and are listed in the outcome.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let mut index = TargetIndex::new();
     for (position, target) in fleet.targets.iter().enumerate() {
@@ -479,6 +485,9 @@ fn look_up<'a>(
 /// Duplicates are normally detected by address and group. Heartbeat checks and targets typed on the
 /// command line are compared by name and address instead. For a URL, the HTTP request must match
 /// too.
+///
+/// Fails if the entry is invalid or unsupported, or if it is compared by name and a different
+/// target already has that name.
 fn new_target(
     row: &Service,
     fleet: &Fleet,

@@ -126,12 +126,12 @@ fn audit_agent(
     // Read the list of agent runs both before and after the scan. A running manager may append or
     // delete records during the scan, and those must not be reported as lost. The first read shows
     // where each run ends, and the second shows which records were deleted.
-    let list_path = run_log::path(data, id);
-    let (runs_before, has_list) = Runs::read(&list_path)?;
+    let run_log_path = run_log::path(data, id);
+    let (runs_before, is_run_log_intact) = Runs::read(&run_log_path)?;
     let mut scans = scan_history(&agent_state::history_dir(data, id))?;
-    let (runs_after, _) = Runs::read(&list_path)?;
-    if !has_list && !scans.is_empty() {
-        audit.unlisted.push(list_path);
+    let (runs_after, _) = Runs::read(&run_log_path)?;
+    if !is_run_log_intact && !scans.is_empty() {
+        audit.unlisted.push(run_log_path);
     }
 
     // Add an empty scan for each epoch that should have files but has none, so that its records are
@@ -139,6 +139,7 @@ fn audit_agent(
     let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
     let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.contains(run.run));
     let listed = listed.map(|run| (run.run, run.order));
+    // An epoch that only the agent knows about gets the order `u64::MAX`, so that it sorts last.
     for (epoch, order) in listed.chain(announced.iter().map(|range| (range.epoch, u64::MAX))) {
         if seen.insert(epoch) {
             scans.push(EpochScan::empty(epoch, order, runs_after.get(epoch).deleted.last));
@@ -151,7 +152,7 @@ fn audit_agent(
         let deleted = runs_after.get(scan.epoch).deleted;
         let run = KnownRun { deleted, ..runs_before.get(scan.epoch) };
         let range = announced.iter().find(|range| range.epoch == scan.epoch);
-        epochs.push(scan.compare(&run, has_list, range.map_or(0, |range| range.last)));
+        epochs.push(scan.compare(&run, is_run_log_intact, range.map_or(0, |range| range.last)));
         audit.damage.extend(scan.walked.damage);
     }
     audit.agents.push(AgentAudit { name, id, epochs });
@@ -209,14 +210,14 @@ impl EpochScan {
 
     /// Audits the stored records of one epoch (a run of the agent process).
     ///
-    /// The records are checked against the epoch's saved metadata (`run`) and the last sequence
-    /// number that the agent has reported (`announced`). `has_list` is `true` if the file that
-    /// lists the agent's epochs exists.
-    fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
+    /// The records are checked against the epoch's entry in the run log (`run`) and the last
+    /// sequence number that the agent has reported (`announced_last`). `is_run_log_intact` is
+    /// `false` if the run log, which lists the agent's epochs, is missing or damaged.
+    fn compare(&self, run: &KnownRun, is_run_log_intact: bool, announced_last: u64) -> EpochAudit {
         // If the file that lists the agent's runs is missing, assume that any records before the
         // oldest segment file were deleted by the retention policy rather than lost.
         let deleted = match self.base {
-            Some(totals) if !has_list || self.before < run.deleted.last => {
+            Some(totals) if !is_run_log_intact || self.before < run.deleted.last => {
                 Mark { last: self.before, totals }
             }
             _ => run.deleted,
@@ -236,7 +237,7 @@ impl EpochScan {
             totals,
             missing: missing_at_start + self.missing + missing_at_end,
             duplicate: self.walked.repeated,
-            to_fetch: announced.saturating_sub(last),
+            to_fetch: announced_last.saturating_sub(last),
             retired: deleted.totals.stored,
         }
     }
@@ -331,9 +332,9 @@ fn table_row(name: String, id: String, counts: [String; 7]) -> [String; 9] {
 }
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let (_, part) = args::selected_fleet_part(args)?;
+    let (_, selection) = args::selected_fleet_part(args)?;
     let mut audit = run(&args::existing_data_dir(args)?)?;
-    audit.agents.retain(|agent| part.has_agent(&agent.name));
+    audit.agents.retain(|agent| selection.has_agent(&agent.name));
     let text = if args.flag("--json") { audit.json() } else { audit.text() };
     if audit.ok() { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
 }

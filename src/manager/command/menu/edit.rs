@@ -212,6 +212,7 @@ impl Menu<'_> {
 
             if self.confirms && !is_confirmed {
                 if let Some(name) = self.locked_out_agent(&before, fleet) {
+                    // Undo the change, so that nothing is saved until the user confirms it.
                     *fleet = before;
                     return Ok(EditOutcome::Unchanged(Some(FollowUp::Confirm {
                         prompt: format!(
@@ -408,18 +409,20 @@ impl Editor {
     }
 }
 
+/// Returns the cells of an item's row in the list: its number, kind, name, address and interval.
+/// Cells are truncated to `CELL_COLUMNS`, and `fleet` is not modified.
 fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
     // Collect the settings that can be shown in the table's address column. An item has at most one
     // of them.
-    let places = ["address", "webhook", "weekly", "from"].map(value);
+    let address_settings = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
-        ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
+        ItemKind::Window => address_settings.into_iter().filter(|text| *text != "-").collect(),
         ItemKind::Alert if value("smtp") != "-" => value("to").to_string(),
         _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
-        _ => places[..2].concat(),
+        _ => address_settings[..2].concat(),
     };
 
     let cells = [&number, item.kind.label(), item.name.as_str(), &address, value("interval")];
@@ -436,7 +439,8 @@ fn print_settings(console: &mut Console<'_>, settings: Vec<SettingRow>) -> io::R
 /// Changes a setting. `words[0]` is the setting's key or number, and the remaining words are the
 /// new value.
 ///
-/// If the value is missing, returns a follow-up question whose answer completes `command`.
+/// Returns `None` if the setting was changed. If the value is missing, returns a follow-up question
+/// whose answer completes `command`.
 fn edit_setting(
     fleet: &mut Fleet,
     item: &Item,
@@ -444,8 +448,8 @@ fn edit_setting(
     command: &str,
 ) -> Result<Option<EditOutcome>> {
     let settings = item_settings(&mut with_effective_settings(fleet), item, None)?;
-    let found = settings.into_iter().find(|row| words[0] == row.number || words[0] == row.key);
-    let key = match found {
+    let setting = settings.into_iter().find(|row| words[0] == row.number || words[0] == row.key);
+    let key = match setting {
         Some(row) if words.len() == 1 => {
             let prompt = format!("{} [{}]: ", row.key, row.value);
             let question = FollowUp::Value { prompt, command: command.to_string() };

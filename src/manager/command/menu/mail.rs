@@ -48,6 +48,8 @@ impl NewMailReceiver {
         is_mail.then(|| NewMailReceiver::new(name, url, &addresses.join(",")))
     }
 
+    /// Creates a receiver from the URL of a mail server and a comma-separated list of recipients.
+    /// Fails if there is no recipient, or if any argument is invalid.
     fn new(name: &str, url: &str, addresses: &str) -> Result<NewMailReceiver> {
         let mut to: Vec<Mailbox> = Vec::new();
         for address in addresses.split(',').filter(|address| !address.is_empty()) {
@@ -102,6 +104,8 @@ impl Menu<'_> {
         let NewMailReceiver { name, mut settings, login } = receiver;
         if let Some(login) = &login {
             let password = typed.unwrap_or(login.password.expose());
+            // A reference such as `${VARIABLE}` reveals no secret, so it can go into the fleet
+            // file.
             match password.parse::<Template>() {
                 Ok(variable) if variable.redacted() == password && variable.has_variables() => {
                     settings.password = Some(variable);

@@ -195,15 +195,18 @@ impl AgentState {
     /// `current` identifies the agent's current run. `is_first` is true for the first keepalive of
     /// a session, in which case the estimate uses the clock offset that
     /// [`AgentState::record_hello`] has just measured.
+    ///
+    /// The agent's clock offset is updated too. Does nothing if the uptime is neither reported nor
+    /// inferable.
     pub fn compare_clocks(
         &mut self,
-        (at, up): (Wall, Option<&HostUptime>),
+        (at, uptime): (Wall, Option<&HostUptime>),
         now: Wall,
         current: &EpochRange,
         is_first: bool,
     ) {
-        let up = up.cloned().or_else(|| self.infer_uptime(at, current.epoch));
-        let Some(HostUptime { boot, up_ms }) = up else { return };
+        let uptime = uptime.cloned().or_else(|| self.infer_uptime(at, current.epoch));
+        let Some(HostUptime { boot, up_ms }) = uptime else { return };
         let boot = boot_name(&boot, current.epoch);
         let base_ms = diff_ms(at, Wall(up_ms));
 
@@ -294,7 +297,7 @@ impl AgentState {
             // for that step has not arrived yet.
             Some(set) if !is_near(set.base_ms, measured.base_ms) => {}
             Some(set) => {
-                if !set.booted_ms().is_some_and(|known_ms| is_near(known_ms, booted_ms)) {
+                if !set.booted_ms().is_some_and(|stored_ms| is_near(stored_ms, booted_ms)) {
                     self.insert_set(ClockSetting { seq: next_seq, ..measured });
                 }
             }
@@ -333,14 +336,14 @@ impl AgentState {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
         }
-        let Some(last) = self.clock_sets.iter().rposition(|set| set.epoch == fork.of) else {
+        let Some(parent_index) = self.clock_sets.iter().rposition(|set| set.epoch == fork.of) else {
             return;
         };
         let common = self
             .clock_sets
             .iter()
             .rfind(|set| set.epoch == fork.of && set.seq <= fork.after)
-            .unwrap_or(&self.clock_sets[last]);
+            .unwrap_or(&self.clock_sets[parent_index]);
         let booted_ms = self.booted_ms(&common.boot);
         let set = ClockSetting {
             epoch: fork.epoch,
@@ -350,7 +353,7 @@ impl AgentState {
             is_settled: None,
             ..common.clone()
         };
-        self.clock_sets.insert(last + 1, set);
+        self.clock_sets.insert(parent_index + 1, set);
     }
 
     /// Uses a received record to update what is known about the agent's clock. Returns `true` if it
@@ -552,6 +555,8 @@ impl AgentState {
         if let Some(offset_ms) = &mut self.clock_offset_ms {
             *offset_ms = offset_ms.saturating_sub(by_ms);
         }
+        // Until the first keepalive after a restart, the measurements date from before the restart.
+        // `reconcile_after_restart` decides whether they need correcting.
         if !self.has_compared {
             return;
         }

@@ -77,10 +77,10 @@ pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
 /// that name.
 fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     match read_agent_name(dir) {
-        Some(known) if known == *name => return Ok(()),
-        Some(known) => {
+        Some(saved_name) if saved_name == *name => return Ok(()),
+        Some(saved_name) => {
             let mut former = read_former_names(dir);
-            former.push((clock::wall(), known));
+            former.push((clock::wall(), saved_name));
             former.drain(..former.len().saturating_sub(FORMER_NAMES_MAX));
             files::save_json(&dir.join(FORMER_NAMES_FILE), &former)?;
         }
@@ -118,6 +118,9 @@ impl History {
 
     /// Opens a history by agent id, without a name. This lets the retention policy shrink the
     /// histories of agents that have left the fleet.
+    ///
+    /// Creates the history's directory if it doesn't exist. Also rebuilds a missing or damaged run
+    /// log from the records.
     pub fn reopen(data: &Path, agent: Id) -> Result<History> {
         let dir = agent_state::history_dir(data, agent);
         files::ensure_dir(&dir)?;
@@ -166,13 +169,14 @@ impl History {
     /// record, even if the retention policy has deleted that record.
     fn tail(&self, epoch: Epoch) -> SegmentHeader {
         let run = self.runs.get(epoch);
-        let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
-        if let Some(known) = known {
-            return known.tail(self.agent);
+        let indexed = self.index.epoch(epoch).filter(|indexed| indexed.last() >= run.deleted.last);
+        if let Some(indexed) = indexed {
+            return indexed.tail(self.agent);
         }
         let order = match run.order {
+            // An order of 0 means that the run is new, so place it after all known runs.
             0 => self.index.next_order().max(self.runs.next_order()),
-            known => known,
+            order => order,
         };
         let Mark { last, totals } = run.deleted;
         SegmentHeader { last, totals, ..SegmentHeader::new(self.agent, epoch, order) }
@@ -283,7 +287,8 @@ impl History {
         Ok(())
     }
 
-    /// Writes the buffered records, and returns whether that started a new segment.
+    /// Writes the buffered records, and returns whether that started a new segment. If it did, and
+    /// the history has more than `RUNS_MAX` runs, the oldest segment is deleted.
     ///
     /// # Errors
     ///
@@ -404,7 +409,7 @@ impl History {
         if is_last && self.writer.as_ref().is_some_and(|writer| writer.durable.epoch == epoch) {
             self.close_writer()?;
         }
-        let through = self.index.epoch(epoch).map_or(0, |known| known.segments[0].last);
+        let through = self.index.epoch(epoch).map_or(0, |indexed| indexed.segments[0].last);
         let end = self.end_of_oldest(epoch)?;
         let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
         self.runs.record_deletion(&end);
@@ -420,7 +425,7 @@ impl History {
     /// Returns the journal position (last sequence number and record counts) at the end of the
     /// oldest segment of `epoch`.
     fn end_of_oldest(&self, epoch: Epoch) -> Result<SegmentHeader> {
-        let segments = self.index.epoch(epoch).map_or(&[][..], |known| &known.segments);
+        let segments = self.index.epoch(epoch).map_or(&[][..], |indexed| &indexed.segments);
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));
         };

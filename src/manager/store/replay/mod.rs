@@ -161,6 +161,8 @@ pub fn lines(
     lines_within(dir, clocks, Span { from: since, ..Span::ALL }, each)
 }
 
+/// Calls `each` with the unparsed line of every record in the segments that may overlap `period`,
+/// oldest run first. Only whole segments are skipped, so some records may lie outside `period`.
 fn lines_within(
     dir: &Path,
     clocks: &Clocks,
@@ -177,14 +179,14 @@ fn lines_within(
     }
     dated.sort_by_key(|(start, _)| *start);
     let epochs: Vec<_> = dated.into_iter().map(|(_, segments)| segments).collect();
-    let mut needed = count_until(dir, &epochs.concat(), clocks, period.until);
+    let mut segments_left = count_until(dir, &epochs.concat(), clocks, period.until);
 
     for (segments, first) in epochs.iter().zip(first_since(dir, &epochs, clocks, period.from)) {
         let epoch = segments[0].epoch;
-        let end = needed.min(segments.len());
-        needed -= end;
-        walk(dir, &segments[first.min(end)..end], |found| {
-            if let Item::Line(_, line) = found {
+        let end = segments_left.min(segments.len());
+        segments_left -= end;
+        walk(dir, &segments[first.min(end)..end], |item| {
+            if let Item::Line(_, line) = item {
                 each(epoch, line);
             }
         })?;
@@ -201,7 +203,7 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     // Count a segment as later than `until` only if both its first and its last timestamp are
     // later. If the clock was set back, a segment can end earlier than it starts.
     let later = segments.iter().rev().take_while(|segment| {
-        let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
+        let times = [segment_start(dir, segment, clocks), segment_end(dir, segment, clocks)];
         times.iter().all(|at| *at > Some(until.after(SLACK)))
     });
     segments.len() - later.count().saturating_sub(1)
@@ -218,14 +220,15 @@ pub(super) fn first_since(
     clocks: &Clocks,
     since: Wall,
 ) -> Vec<usize> {
-    let mut firsts = vec![0; epochs.len()];
+    let mut first_indices = vec![0; epochs.len()];
+    // `Wall(0)` selects the whole history, so there is no need to read any timestamps.
     if since == Wall(0) {
-        return firsts;
+        return first_indices;
     }
-    for (first, segments) in firsts.iter_mut().zip(epochs) {
+    for (first, segments) in first_indices.iter_mut().zip(epochs) {
         *first = segments.len();
         let mut end =
-            segments.last().and_then(|last| ends(dir, last, clocks)).unwrap_or(Wall::LAST);
+            segments.last().and_then(|last| segment_end(dir, last, clocks)).unwrap_or(Wall::LAST);
         for (index, segment) in segments.iter().enumerate().rev() {
             let start = segment_start(dir, segment, clocks).unwrap_or(Wall::LAST);
             if start.max(end).after(SLACK) >= since || start > end.after(SLACK) {
@@ -234,7 +237,7 @@ pub(super) fn first_since(
             end = start;
         }
     }
-    firsts
+    first_indices
 }
 
 /// Returns the last run of the agent that ended before `since`, and the clock-corrected time of its
@@ -245,7 +248,7 @@ pub(crate) fn last_end_before(
     since: Wall,
 ) -> Result<Option<(Epoch, Wall)>> {
     for segments in epochs(dir)?.iter().rev() {
-        let end = segments.iter().rev().find_map(|segment| ends(dir, segment, clocks));
+        let end = segments.iter().rev().find_map(|segment| segment_end(dir, segment, clocks));
         if let Some(end) = end.filter(|end| *end < since) {
             return Ok(Some((segments[0].epoch, end)));
         }
@@ -267,7 +270,7 @@ pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Opti
 }
 
 /// Returns the clock-corrected time of a segment's last record, or `None` if that is unknown.
-fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
+fn segment_end(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
     // Ignore the timestamp of a marker for lost records, because it may have been written long
     // after those records.
@@ -283,12 +286,12 @@ pub fn uncompacted_since(data: &Path) -> Result<Wall> {
     let mut since = Wall(0);
     for (agent, id, dir) in histories(data)? {
         let segments = epochs(&dir)?.concat();
-        let is_thinned = |segment: &&SegmentName| {
+        let is_compacted = |segment: &&SegmentName| {
             read_header(&dir.join(&segment.name)).is_ok_and(|base| base.thinned)
         };
-        if let Some(last) = segments.iter().rfind(is_thinned) {
+        if let Some(last) = segments.iter().rfind(is_compacted) {
             let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
-            since = since.max(ends(&dir, last, &clocks).unwrap_or_default());
+            since = since.max(segment_end(&dir, last, &clocks).unwrap_or_default());
         }
     }
     Ok(since)
@@ -314,16 +317,16 @@ pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
 /// The list is sorted by name. If several machines have used the same name, their histories are
 /// ordered by the start time of their latest segment.
 pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
-    let mut found = Vec::new();
+    let mut entries = Vec::new();
     for id in run_log::agents(data)? {
         let dir = agent_state::history_dir(data, id);
         let name = read_agent_name(&dir).or_else(|| name_in_states(data, id));
         let name = name.unwrap_or_else(|| id.to_string().parse().expect("hex digits are a name"));
-        found.push((name, id, dir));
+        entries.push((name, id, dir));
     }
-    found.sort();
+    entries.sort();
     for namesakes in
-        found.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1)
+        entries.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1)
     {
         let state = AgentState::load(data, &namesakes[0].0).unwrap_or_default();
         namesakes.sort_by_cached_key(|(_, id, dir)| {
@@ -331,7 +334,7 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
             segment_start(dir, &latest, &Clocks::new(&state, *id))
         });
     }
-    Ok(found)
+    Ok(entries)
 }
 
 /// Looks up an agent's name in the saved agent state files. This is the fallback if the file that

@@ -145,6 +145,7 @@ impl Link {
             hash: config.hash,
         };
         inner.offered_counter = revision.counter;
+        // Don't send it again until a rejection, a disconnect or a change makes it due.
         inner.offer_at = NEVER;
         let is_leaving = inner.is_leaving;
         drop(inner);
@@ -153,7 +154,8 @@ impl Link {
         Offer::messages(&revision, self.manager.options.take_over, is_leaving, &text).collect()
     }
 
-    /// Handles the agent's confirmation that it has applied `revision`.
+    /// Handles the agent's confirmation that it has applied `revision`. If this is the final, empty
+    /// configuration of an agent that was removed from the fleet, stops the link.
     pub(super) fn handle_applied(&self, revision: Revision) {
         let mut inner = lock(&self.inner);
         inner.applied = Some(revision);
@@ -174,7 +176,8 @@ impl Link {
     }
 
     /// Handles the agent's rejection of the configuration with this `hash`. The agent keeps using
-    /// the revision `current`.
+    /// the revision `current`. If the rejected configuration is still wanted, schedules another
+    /// attempt to send it.
     pub(super) fn handle_rejected(
         &self,
         hash: ContentHash,
@@ -192,7 +195,7 @@ impl Link {
         inner.applied = current;
         if inner.wanted.as_ref().is_some_and(|config| config.hash == hash) {
             if was_overtaken {
-                inner.offer_at = Mono(0);
+                inner.offer_at = Mono(0); // Due immediately.
             } else {
                 inner.shown.rejected = Some(problems.join("; "));
                 inner.offer_at = clock::mono().after(OFFER_AGAIN);
@@ -227,7 +230,7 @@ impl Inner {
     fn set_config(&mut self, config: AgentConfig) {
         if self.wanted.as_ref().is_none_or(|previous| previous.hash != config.hash) {
             self.shown.rejected = None;
-            self.offer_at = Mono(0);
+            self.offer_at = Mono(0); // Due immediately.
         }
         self.wanted = Some(config);
     }

@@ -128,6 +128,8 @@ impl Intake {
         self.message(Message::parse(line)?)
     }
 
+    /// Handles a message from the agent that is not a record. An error ends the session, and is
+    /// returned if the agent closes the session, exceeds the rate limit or violates the protocol.
     fn message(&mut self, message: Message) -> Result<()> {
         // Rate-limit control messages, such as keepalives and replies to a new configuration. `Now`
         // and `Epoch` messages accompany probe results, so they are exempt.
@@ -165,6 +167,8 @@ impl Intake {
         Ok(())
     }
 
+    /// Validates a record line and adds it to the current batch. Fails if the line is damaged, or
+    /// if the agent hasn't yet sent the epoch to which it belongs.
     fn record(&mut self, line: &[u8]) -> Result<()> {
         let epoch = self.epoch.ok_or_else(|| Error::new("a record came before its epoch"))?;
         let span = record::span(line).map_err(damaged)?;
@@ -235,7 +239,7 @@ impl Intake {
             _ => BACKLOG_SYNC_INTERVAL.max(inner.sync_took * 4).min(SYNC_INTERVAL),
         };
         let at = clock::mono().after(delay);
-        self.sync_at = Some(self.sync_at.map_or(at, |known| known.min(at)));
+        self.sync_at = Some(self.sync_at.map_or(at, |scheduled| scheduled.min(at)));
     }
 
     /// Queues the remaining records for storage at the end of the session.
@@ -263,7 +267,9 @@ impl Intake {
         }
     }
 
-    /// Handles a keepalive, which carries the agent's clock and status.
+    /// Handles a keepalive, which carries the agent's status and the time `at` on its clock.
+    /// Updates the link's state and the clock offset, and queues a comparison of the agent's spool
+    /// with the stored history. An error ends the session.
     fn handle_keepalive(&mut self, at: Wall, status: Option<Status>) -> Result<()> {
         let Some(status) = status else {
             return Err(Error::new("the agent sent a keepalive without its status"));
@@ -290,14 +296,14 @@ impl Intake {
         // and the agent, unaware of the gap, would reuse those numbers for new records.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
-        let asked = status.compare.as_ref().map(|asked| asked.epoch);
-        let mut new = status.epochs.clone();
-        new.retain(|range| self.listed.insert(range.epoch) || asked == Some(range.epoch));
+        let compared_run = status.compare.as_ref().map(|request| request.epoch);
+        let mut new_runs = status.epochs.clone();
+        new_runs.retain(|range| self.listed.insert(range.epoch) || compared_run == Some(range.epoch));
         if self.listed.len() > RUNS_MAX {
             let limit = format_count(RUNS_MAX as u64);
             return Err(Error::new(format!("the agent lists more than {limit} runs")));
         }
-        self.store.run(move |store| store.compare(&status, &new, continuing, is_first));
+        self.store.run(move |store| store.compare(&status, &new_runs, continuing, is_first));
         self.link.notifier.notify();
         self.link.publish();
         Ok(())
@@ -339,11 +345,11 @@ impl Inner {
     ///
     /// `is_replaced` is `true` if another manager has replaced our configuration on the agent.
     pub(super) fn apply_status(&mut self, status: &Status, is_replaced: bool, now: Wall) -> bool {
-        if let Some(live) = &mut self.session {
-            live.last_keepalive = clock::mono();
+        if let Some(session) = &mut self.session {
+            session.last_keepalive = clock::mono();
         }
-        let first = !std::mem::replace(&mut self.shown.connected, true);
-        if first {
+        let is_first = !std::mem::replace(&mut self.shown.connected, true);
+        if is_first {
             self.shown.since = now;
             self.shown.last_error.clear();
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
@@ -355,9 +361,9 @@ impl Inner {
         // - The agent rejected it earlier, and may accept it now.
         // - Another manager has replaced it. The agent will probably reject it, but the rejection
         //   reveals the other manager's name.
-        let may_try = self.shown.rejected.is_some() || is_replaced;
-        if may_try && self.applied != status.revision {
-            self.offer_at = Mono(0);
+        let may_resend = self.shown.rejected.is_some() || is_replaced;
+        if may_resend && self.applied != status.revision {
+            self.offer_at = Mono(0); // Due immediately.
         }
         self.applied.clone_from(&status.revision);
         self.shown.last_seen = Some(now);
@@ -369,11 +375,13 @@ impl Inner {
         self.shown.stale.clone_from(&status.stale);
         let listed = self.listed_capabilities.clone();
         self.set_capabilities(listed.unwrap_or(Capabilities::of_older_agent(status.verifies)));
+        // An agent that doesn't report its version is assumed to be 0.1. The version is shown only
+        // if it differs from the manager's.
         let version = status.version.as_deref().unwrap_or("0.1");
         self.shown.version =
             if version == env!("CARGO_PKG_VERSION") { None } else { Some(version.to_string()) };
         self.unsaved = true;
-        first
+        is_first
     }
 }
 

@@ -109,13 +109,14 @@ impl Store {
         };
         self.run(move |store| {
             let file = store.link.manager.data().join(format!(".{}.tmp", store.link.name));
-            let tried = files::write_unsynced(&file, &[0; TEST_WRITE_BYTES]);
-            if files::remove(&file).and(tried).is_err() {
+            let written = files::write_unsynced(&file, &[0; TEST_WRITE_BYTES]);
+            if files::remove(&file).and(written).is_err() {
                 store.link.manager.handle_storage_error(&store.link.name, &error);
                 return Ok(());
             }
             let is_current = store.is_current();
             lock(&store.link.inner).renews = is_current;
+            // The disk works again. Return an error only to end the session, which then restarts.
             Err(Error::new("restarted after a disk error"))
         });
     }
@@ -152,6 +153,9 @@ impl Store {
     ///
     /// If the records show that the agent's clock was set, the agent's state is saved first,
     /// because readers of the history need that state to correct the timestamps.
+    ///
+    /// Does nothing if the disk is failing or the link has been stopped. A failed write is not
+    /// returned as an error, but suspends storage for the rest of the session.
     pub fn write(
         &self,
         epoch: Epoch,
@@ -177,11 +181,11 @@ impl Store {
         }
         let held = self.link.announced_epochs();
         let to_fetch = self.with_history(|history| Ok(history.to_fetch(&held)));
-        let before = self.link.with(|inner| {
-            let before = inner.shown.to_fetch;
-            std::mem::replace(&mut inner.shown.to_fetch, to_fetch.unwrap_or(before))
+        let previous_to_fetch = self.link.with(|inner| {
+            let previous_to_fetch = inner.shown.to_fetch;
+            std::mem::replace(&mut inner.shown.to_fetch, to_fetch.unwrap_or(previous_to_fetch))
         });
-        if before > 0 {
+        if previous_to_fetch > 0 {
             self.link.publish();
         }
         Ok(())
@@ -193,7 +197,7 @@ impl Store {
     }
 
     /// Starts a background job that fsyncs the written records and then acknowledges them to the
-    /// agent. Writing continues meanwhile.
+    /// agent. Writing continues meanwhile. Does nothing while the disk is failing.
     pub fn sync(self: &Arc<Store>) -> Result<()> {
         if self.retry_at().is_some() {
             return Ok(());
@@ -210,6 +214,9 @@ impl Store {
         started.context(|| "sync the history".to_string())
     }
 
+    /// Runs the fsync `job`, if there is one, and then acknowledges all durable records to the
+    /// agent. Nothing is acknowledged if the history has been closed or a newer session has
+    /// started.
     fn acknowledge(&self, job: Option<Arc<SyncJob>>) -> Result<()> {
         if let Some(job) = &job {
             let began = clock::mono();
@@ -258,29 +265,30 @@ impl Store {
     }
 
     /// Compares the records in the agent's spool with those that the manager has stored. For each
-    /// agent run in `new`, tells the agent where to resume sending.
+    /// agent run in `new_runs`, tells the agent where to resume sending.
     ///
-    /// `new` holds the runs that the agent has just reported for the first time, and those that it
-    /// has asked about.
+    /// `new_runs` holds the runs that the agent has just reported for the first time, and those
+    /// that it has asked about. `continuing` is the agent's current run, unless this is the
+    /// session's first report of it. `is_first` is `true` for the session's first keepalive.
     pub fn compare(
         &self,
         status: &Status,
-        new: &[EpochRange],
+        new_runs: &[EpochRange],
         continuing: Option<Epoch>,
         is_first: bool,
     ) -> Result<()> {
-        let account = self.account_for(status, continuing).unwrap_or_else(|error| {
+        let held = self.account_for(status, continuing).unwrap_or_else(|error| {
             self.handle_disk_error(&error);
             self.link.with(|inner| inner.last_account(status))
         });
         self.link.with(|inner| {
             if inner.state.id == Some(self.id) {
-                inner.state.announced_epochs = account.ranges;
-                inner.shown.to_fetch = account.to_fetch;
+                inner.state.announced_epochs = held.ranges;
+                inner.shown.to_fetch = held.to_fetch;
             }
         });
-        if !new.is_empty() {
-            self.resume(status, new);
+        if !new_runs.is_empty() {
+            self.resume(status, new_runs);
         }
         if is_first {
             // Save the agent's state, because the `audit` command reads it to find out which
@@ -304,9 +312,9 @@ impl Inner {
         let mut held = self.state.announced_epochs.clone();
         let mut listed = status.epochs.clone();
         for range in &mut listed {
-            let at = held.iter().position(|known| known.epoch == range.epoch);
-            let before = at.map_or(0, |at| held.remove(at).last);
-            range.last = range.last.max(before);
+            let index = held.iter().position(|earlier| earlier.epoch == range.epoch);
+            let earlier_last = index.map_or(0, |index| held.remove(index).last);
+            range.last = range.last.max(earlier_last);
         }
         held.extend(listed);
         HeldRecords { ranges: held, to_fetch: self.shown.to_fetch }

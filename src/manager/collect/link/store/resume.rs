@@ -19,6 +19,9 @@ impl Store {
     ///
     /// The agent run `continuing` is exempt, because the agent may still use those sequence numbers
     /// for new records.
+    ///
+    /// Returns the ranges of records that the agent is believed to have, and the number of them
+    /// that are still to be fetched.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -33,24 +36,25 @@ impl Store {
             for fork in status.forks.iter().filter(|fork| fork.after < history.cursor(fork.of)) {
                 // The agent was restored from a snapshot, and has moved the records written after
                 // the snapshot to a new epoch. Stop expecting them in the old epoch.
-                for before in announced.iter_mut().filter(|before| before.epoch == fork.of) {
-                    before.last = before.last.min(fork.after);
+                for earlier in announced.iter_mut().filter(|earlier| earlier.epoch == fork.of) {
+                    earlier.last = earlier.last.min(fork.after);
                 }
             }
-            for before in announced {
-                let held = ranges.iter_mut().find(|held| held.epoch == before.epoch);
-                let last = held.as_ref().map_or(0, |held| held.last);
-                let cursor = history.cursor(before.epoch);
-                if before.last <= last.max(cursor) {
+            for earlier in announced {
+                let held = ranges.iter_mut().find(|held| held.epoch == earlier.epoch);
+                let held_last = held.as_ref().map_or(0, |held| held.last);
+                let stored_last = history.cursor(earlier.epoch);
+                if earlier.last <= held_last.max(stored_last) {
                     continue;
                 }
                 match held {
-                    Some(held) if cursor < last || continuing == Some(held.epoch) => {
-                        held.last = before.last;
+                    Some(held) if stored_last < held_last || continuing == Some(held.epoch) => {
+                        held.last = earlier.last;
                     }
-                    None if status.more => unlisted.push(before),
+                    // The agent's list is incomplete, so it may still have this run.
+                    None if status.more => unlisted.push(earlier),
                     _ => {
-                        history.append_gap(before.epoch, before.last, GapReason::Vanished, now)?;
+                        history.append_gap(earlier.epoch, earlier.last, GapReason::Vanished, now)?;
                         history.store()?;
                         has_lost = true;
                     }
@@ -67,18 +71,18 @@ impl Store {
         Ok(HeldRecords { ranges, to_fetch })
     }
 
-    /// Tells the agent where to resume sending records. For each agent run in `new`, the message
-    /// gives the sequence number of the last record that the manager has stored.
-    pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
+    /// Tells the agent where to resume sending records. For each agent run in `new_runs`, the
+    /// message gives the sequence number of the last record that the manager has stored.
+    pub(super) fn resume(&self, status: &Status, new_runs: &[EpochRange]) {
         let announced = self.link.announced_epochs();
         // Mark the disk as untrusted until the resume positions have been read, so that the flag
         // stays set if the read fails. While it is set, a successful fsync doesn't prove that
         // earlier records reached the disk.
-        let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
-        let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
+        let was_distrusted = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
+        let trust = if was_distrusted { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
             let mut cursors = Vec::new();
-            for range in new {
+            for range in new_runs {
                 cursors.push(resume_cursor(history, range, status, &announced, trust)?);
             }
             Ok(cursors)
@@ -92,7 +96,7 @@ impl Store {
                 self.handle_disk_error(&error);
                 // After a disk error, we can't be sure that any record was stored, so ask the agent
                 // to resend each of its runs from the start.
-                new.iter().map(|range| (range.epoch, 0).into()).collect()
+                new_runs.iter().map(|range| (range.epoch, 0).into()).collect()
             }
         };
         self.post(Message::Resume(cursors));
@@ -121,6 +125,7 @@ fn resume_cursor(
     }
     let seq = history.durable_cursor(epoch, trust)?;
 
+    // The last run in the agent's list is its current one.
     if status.epochs.last() == Some(range) {
         let earlier = announced.iter().find(|earlier| earlier.epoch == epoch);
         let announced_last = earlier.map_or(0, |earlier| earlier.last);
