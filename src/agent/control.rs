@@ -40,15 +40,17 @@ pub fn not_running(dir: &Path) -> Error {
     let is_service = files::service_dir("agent").is_some_and(|service| service == dir);
     let start =
         if is_service { files::service_start_command("agent") } else { "tcpmon-agent".into() };
-    let more = if files::is_service_dir_inaccessible("agent") {
+    let sudo_hint = if files::is_service_dir_inaccessible("agent") {
         format!("; for the service: {}", files::command_line_with("sudo"))
     } else {
         String::new()
     };
     let dir = files::display_path(dir);
-    Error::new(format!("no agent is running on {dir}: start one with {start}{more}"))
+    Error::new(format!("no agent is running on {dir}: start one with {start}{sudo_hint}"))
 }
 
+/// Formats the output of `--status`: the connections to managers, probe statistics and the state of
+/// the spool.
 fn status_text(agent: &Agent) -> String {
     let load = agent.prober.load();
     let spool = &agent.recorder.spool;
@@ -65,9 +67,10 @@ fn status_text(agent: &Agent) -> String {
     let size = format_size(spool.bytes());
     let dropped = spool.dropped();
     out += &format!("\nresults on disk: {size}; dropped: {dropped}\n");
-    out + &spool.disk_error().map(|trouble| trouble + "\n").unwrap_or_default()
+    out + &spool.disk_error().map(|error| error + "\n").unwrap_or_default()
 }
 
+/// Formats the output of `--status --json` as one line.
 fn json_line(agent: &Agent) -> String {
     let load = agent.prober.load();
     let spool = &agent.recorder.spool;
@@ -80,8 +83,8 @@ fn json_line(agent: &Agent) -> String {
             .u64("probes", load.late.count())
             .u64("skipped", load.skipped)
             .object("late_us", |o| {
-                for (key, q) in [("p50", 0.5), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)] {
-                    if let Some(us) = load.late.quantile(q) {
+                for (key, quantile) in [("p50", 0.5), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)] {
+                    if let Some(us) = load.late.quantile(quantile) {
                         o.u64(key, us);
                     }
                 }

@@ -59,6 +59,7 @@ struct AgentWeb {
 /// Starts the HTTP server and returns the address that it is bound to.
 pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     let access = Arc::clone(&options.access);
+    // Each probe uses two file descriptors, so leave a third of them for the rest of the agent.
     let probes_max =
         open_files_limit().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
     let web = AgentWeb {
@@ -71,6 +72,7 @@ pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     server::start(&access, probes_max, move |request| answer(&web, request))
 }
 
+/// Routes an HTTP request. Heartbeat check-ins and `/healthz` are exempt from access control.
 fn answer(web: &AgentWeb, request: &Request) -> Answer {
     if HeartbeatRoute::matches(request) {
         return HeartbeatRoute(Arc::clone(&web.agent.prober)).answer(request).into();
@@ -91,7 +93,7 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
             Reply::text(403, "web pages may not start probes: use curl or Prometheus")
         }
         "/probe" => {
-            let probed = if web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max {
+            let outcome = if web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max {
                 handle_probe(web, request)
             } else {
                 Err(Reply::text(
@@ -100,7 +102,7 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
                 ))
             };
             web.probes.fetch_sub(1, Ordering::Relaxed);
-            probed.unwrap_or_else(|refusal| refusal)
+            outcome.unwrap_or_else(|refusal| refusal)
         }
         "/metrics" => {
             let mut out = Exposition::default();
@@ -218,20 +220,20 @@ fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Ta
 fn format_metrics(sample: &Sample, target: &Target, connection: Option<&OpenConnection>) -> String {
     let mut out = Exposition::default();
     let addr = sample.addr.as_deref().copied().or(target.address.literal());
-    let why = sample.failure.as_ref().map(|failure| failure.why);
+    let failure_kind = sample.failure.as_ref().map(|failure| failure.why);
     let dns = sample.phases.dns.map_or(0.0, seconds);
-    let is_mismatch = why == Some(FailureKind::Mismatch);
-    let version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
+    let is_mismatch = failure_kind == Some(FailureKind::Mismatch);
+    let ip_version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
     let mismatch_help =
         "probe_failed_due_to_regex gauge Whether the response did not match the script.";
-    for (about, value) in [
+    for (description, value) in [
         ("probe_dns_lookup_time_seconds gauge How long the DNS lookup took.", dns),
         ("probe_duration_seconds gauge How long the probe took to complete.", seconds(sample.us)),
         (mismatch_help, f64::from(is_mismatch)),
-        ("probe_ip_protocol gauge The IP version, 4 or 6; 0 without an address.", version),
+        ("probe_ip_protocol gauge The IP version, 4 or 6; 0 without an address.", ip_version),
         ("probe_success gauge Whether the probe succeeded.", f64::from(sample.ok())),
     ] {
-        out.single(about, value);
+        out.single(description, value);
     }
     out.family("probe_tcp_duration_seconds gauge How long each phase took; first_byte and match count from the end of connect or tls.");
     for (phase, (_, us)) in PHASES.iter().zip(phase_keys(&sample.phases)) {
@@ -241,7 +243,7 @@ fn format_metrics(sample: &Sample, target: &Target, connection: Option<&OpenConn
     }
     out.family("probe_failure_reason gauge Why the probe failed: 1 for the reason.");
     for reason in FailureKind::ALL {
-        out.sample(&[("reason", reason.as_str())], f64::from(why == Some(reason)));
+        out.sample(&[("reason", reason.as_str())], f64::from(failure_kind == Some(reason)));
     }
     out.write(sample.tls.as_slice(), |_| Vec::new(), |tls| tls_metrics(tls));
     if let Some(labels) =

@@ -85,6 +85,8 @@ fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
         .map_err(|problem| EarlyExit::Usage(format!("invitation: {problem}")))
 }
 
+/// Connects to the manager with the invitation's key, and saves the resulting permanent key and the
+/// manager's address in `dir`. Fails if an agent is running on `dir`.
 fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::ensure_dir(dir)?;
     let _lock = files::try_lock(dir)?.ok_or_else(|| {
@@ -139,13 +141,13 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
     let keys = files::read_keys(&dir.join(KEY_FILE)).unwrap_or_default();
     if keys.iter().any(|key| key.agent.as_ref() == Some(agent)) {
         let is_default = files::data_dir("agent", None).is_ok_and(|default| default == *dir);
-        let data = if is_default {
+        let data_option = if is_default {
             String::new()
         } else {
             format!(" --data {}", files::display_path(dir))
         };
         return Error::new(format!(
-            "this host has already joined as {agent}: run tcpmon-agent{data}"
+            "this host has already joined as {agent}: run tcpmon-agent{data_option}"
         ));
     }
     Error::new(format!(

@@ -156,16 +156,16 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
         return Err(control::not_running(dir));
     }
     let _lock = files::lock(dir)?;
-    let (mut settings, _) = ActiveConfig::open(dir, AddressFilter::default());
+    let (mut config, _) = ActiveConfig::open(dir, AddressFilter::default());
     let mut managers = KnownManagers::open(dir, 0)?;
     let id = match (managers.find_id(name), name.as_str().parse()) {
         (Ok(id), _) => id,
         // Also accept the ID of the manager that owns the active configuration, even if that
         // manager isn't in the list of known managers.
-        (Err(_), Ok(id)) if settings.revision.as_ref().is_some_and(|r| r.owner == id) => id,
+        (Err(_), Ok(id)) if config.revision.as_ref().is_some_and(|r| r.owner == id) => id,
         (Err(error), _) => return Err(error),
     };
-    let suffix = if settings.forget(id)? { " and its configuration" } else { "" };
+    let suffix = if config.forget(id)? { " and its configuration" } else { "" };
     managers.forget(id)?;
     cli::print(&format!("forgot manager {name}{suffix}\n"));
     Ok(())
@@ -208,8 +208,8 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         agent.http_address.get_or_init(|| bound);
         cli::print(&format!("http on {bound}\n"));
     }
-    if let Some(rule) = alert {
-        manager_watchdog::start(&agent, resolver.clone(), rule, dir)?;
+    if let Some(receiver) = alert {
+        manager_watchdog::start(&agent, resolver.clone(), receiver, dir)?;
     }
     for address in managers {
         link::reconnect::start(&agent, resolver.clone(), address)?;
@@ -233,7 +233,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
     files::remove_leftovers(dir);
     let identity = files::load_or_create_identity(dir)?;
     let spool = Spool::open(dir, identity.id, options.spool)?;
-    let (settings, targets) = ActiveConfig::open(dir, options.reach.clone());
+    let (config, targets) = ActiveConfig::open(dir, options.reach.clone());
     let recorder = Arc::new(Recorder::new(spool));
     let version = env!("CARGO_PKG_VERSION").to_string();
     recorder.spool.push(clock::wall(), &Body::Start { version });
@@ -247,7 +247,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
         recorder.spool.set_in_flight(range.epoch, managers.in_flight(range.epoch));
     }
 
-    let revision = settings.revision.clone();
+    let revision = config.revision.clone();
     let count = pluralize(targets.len(), "target");
     prober.heartbeats.set_has_listener(options.receives_heartbeats);
     prober.replace_targets(targets, true);
@@ -260,7 +260,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
         notifier: Arc::clone(&recorder.spool.bell),
         recorder,
         prober,
-        config: Mutex::new(settings),
+        config: Mutex::new(config),
         managers: Mutex::new(managers),
         http_address: OnceLock::new(),
     };

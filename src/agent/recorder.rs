@@ -130,7 +130,8 @@ impl Recorder {
         self.spool.push(at, body);
     }
 
-    /// Records a result. `started` is the probe's start on the monotonic clock.
+    /// Writes a probe result to the spool, and makes it the target's latest result. `started` is
+    /// the probe's start on the monotonic clock.
     pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
         self.record_clock_if_stepped(&mut table, sample.at, started);
@@ -158,7 +159,7 @@ impl Recorder {
         };
 
         let previous_tls = row.as_mut().and_then(|previous| previous.tls.take());
-        let fails = sample.failure.is_some();
+        let has_failed = sample.failure.is_some();
         let mut latest = LatestResult {
             target: Arc::clone(target),
             at,
@@ -166,7 +167,7 @@ impl Recorder {
             since: at,
             notable: seq,
             failure: sample.failure.map(Box::new),
-            unsettled: if fails { UNSETTLED_RESULTS } else { 0 },
+            unsettled: if has_failed { UNSETTLED_RESULTS } else { 0 },
             tls: sample.tls.map(|tls| (tls, started)).or(previous_tls),
         };
         let Some(previous) = row else {
@@ -179,7 +180,7 @@ impl Recorder {
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
-        if previous.failure.is_some() != fails || has_new_reason {
+        if previous.failure.is_some() != has_failed || has_new_reason {
             latest.unsettled = UNSETTLED_RESULTS;
         } else {
             latest.since = previous.since;
@@ -191,17 +192,18 @@ impl Recorder {
         *previous = latest;
     }
 
-    /// Records a caveat about a successful probe, unless the same one was recorded recently.
+    /// Records a caveat about a successful probe, unless the same one was recorded recently. `None`
+    /// clears the target's previous caveat, if there is one.
     pub(crate) fn record_note(&self, target: &Name, note: Option<String>, now: Mono) {
         let mut table = lock(&self.table);
-        let is_known = match (table.notes.get(target), &note) {
+        let is_unchanged = match (table.notes.get(target), &note) {
             (Some((recorded, at)), Some(text)) => {
                 recorded == text && now.since(*at) < REPEAT_INTERVAL
             }
             (None, None) => true,
             _ => false,
         };
-        if is_known {
+        if is_unchanged {
             return;
         }
         match &note {
@@ -218,7 +220,7 @@ impl Recorder {
     fn record_clock_if_stepped(&self, table: &mut LatestResults, wall: Wall, mono: Mono) {
         let offset = i128::from(wall.0) * 1000 - i128::from(mono.0);
         let step = i128::from(micros(CLOCK_STEP_MIN));
-        if table.wall_offset.is_none_or(|known| (offset - known).abs() > step) {
+        if table.wall_offset.is_none_or(|recorded| (offset - recorded).abs() > step) {
             table.wall_offset = Some(offset);
             let HostUptime { boot, up_ms } = uptime_at(mono);
             let body = Body::Clock { boot, up_ms };
@@ -288,7 +290,9 @@ impl Recorder {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }
 
-    /// Returns the number of targets whose names don't resolve. Brief failures are not counted.
+    /// Returns the number of targets whose names don't resolve, including those that are probed at
+    /// cached addresses. Targets without any address are counted only once at least one of them has
+    /// kept failing for `UNRESOLVED_AFTER`.
     pub fn unresolved(&self, now: Mono) -> u64 {
         let table = lock(&self.table);
         let is_persistent =

@@ -35,16 +35,16 @@ pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
 /// For example, if a run has records 1 to 9 and forks after record 4, the original epoch gets
 /// records 1 to 4 and the new one gets 5 to 9. An empty part has `first == last + 1`.
 pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
-    let mut begins = vec![(0, run.range.epoch)];
-    let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
-    begins.extend(own.map(|fork| (fork.after, fork.epoch)));
+    let mut starts = vec![(0, run.range.epoch)];
+    let own_forks = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
+    starts.extend(own_forks.map(|fork| (fork.after, fork.epoch)));
     // Use a stable sort. If two forks start at the same sequence number, the newer one must stay
     // last, so that the records that follow are assigned to it.
-    begins.sort_by_key(|(after, _)| *after);
+    starts.sort_by_key(|(after, _)| *after);
 
-    let mut parts = Vec::with_capacity(begins.len());
-    for (index, &(after, epoch)) in begins.iter().enumerate() {
-        let end = begins.get(index + 1).map_or(u64::MAX, |(next_after, _)| *next_after);
+    let mut parts = Vec::with_capacity(starts.len());
+    for (index, &(after, epoch)) in starts.iter().enumerate() {
+        let end = starts.get(index + 1).map_or(u64::MAX, |(next_after, _)| *next_after);
         let last = run.range.last.clamp(after, end);
         let first = run.range.first.clamp(after + 1, last + 1);
         parts.push(RunPart { range: EpochRange { epoch, first, last }, ..run });
@@ -75,9 +75,9 @@ impl ForkSearch {
     /// proves a divergence.
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
-        let same = acknowledged.max(range.first - 1).min(last);
+        let last_common = acknowledged.max(range.first - 1).min(last);
         ForkSearch {
-            last_common: same,
+            last_common,
             differs: last + 1,
             is_forked: is_current && seq > range.last,
         }

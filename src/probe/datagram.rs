@@ -54,18 +54,18 @@ pub(super) fn timed_out(target: &Target) -> Failure {
     Failure { why: FailureKind::Timeout, text }
 }
 
-/// Resolves the target's host and calls `send` with its addresses. `operation` returns the prefix
-/// for error messages, such as `ping printer`.
+/// Resolves the target's host and calls `send` with its addresses. `error_prefix` returns the start
+/// of error messages, such as `ping printer`.
 ///
-/// If the probe fails and the name has meanwhile resolved to a different address, the probe is
-/// repeated with the new address.
+/// If the name has meanwhile resolved to a different address, the result is discarded and the probe
+/// is repeated with the new address.
 pub(super) fn run(
     request: ProbeRequest<'_>,
-    operation: &dyn Fn() -> String,
+    error_prefix: &dyn Fn() -> String,
     send: &dyn Fn(Attempts<'_>) -> Result<Finding, String>,
 ) -> Result<Sample, String> {
     let started = clock::mono();
-    let sample = run_once(request, operation, send)?;
+    let sample = run_once(request, error_prefix, send)?;
     if sample.tries == 0 {
         return Ok(sample);
     }
@@ -79,13 +79,16 @@ pub(super) fn run(
     if !request.resolver.wait_for_address_change(address, started, until, has_failed) {
         return Ok(sample);
     }
-    let second = run_once(request, operation, send)?;
+    let second = run_once(request, error_prefix, send)?;
     Ok(Sample { at: sample.at, late_us: sample.late_us, ..second })
 }
 
+/// Resolves the target's host, calls `send` once with the allowed addresses, and converts the
+/// outcome into a sample. The sample has zero tries if nothing could be sent. Fails only if this
+/// host lacks the resources for the probe.
 fn run_once(
     request: ProbeRequest<'_>,
-    operation: &dyn Fn() -> String,
+    error_prefix: &dyn Fn() -> String,
     send: &dyn Fn(Attempts<'_>) -> Result<Finding, String>,
 ) -> Result<Sample, String> {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
@@ -109,13 +112,13 @@ fn run_once(
         } else {
             "no time left after name resolution".to_string()
         };
-        let text = format!("{}: {cause}", operation());
+        let text = format!("{}: {cause}", error_prefix());
         return Ok(Sample { failure: Some(Failure { why: FailureKind::Local, text }), ..sample });
     }
 
     resolved.allowed.truncate(ADDRESSES_MAX);
     let attempts = Attempts { addrs: &resolved.allowed, rounds: retries + 1, deadline };
-    let finding = send(attempts).map_err(|cause| format!("{}: {cause}", operation()))?;
+    let finding = send(attempts).map_err(|cause| format!("{}: {cause}", error_prefix()))?;
     sample.tries = finding.tries;
     sample.phases.first_byte = finding.round_trip.map(micros);
     sample.us = micros(finding.round_trip.unwrap_or(clock::mono().since(started)));
@@ -125,7 +128,7 @@ fn run_once(
     match finding.failure {
         Some(Failure { why, text: cause }) => {
             let ip = if has_name { format!(" ({})", finding.addr.ip()) } else { String::new() };
-            sample.failure = Some(Failure { why, text: format!("{}{ip}: {cause}", operation()) });
+            sample.failure = Some(Failure { why, text: format!("{}{ip}: {cause}", error_prefix()) });
         }
         None => resolver.prefer_address(&target.address, finding.addr),
     }

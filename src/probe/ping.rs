@@ -26,6 +26,9 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
 
 /// Sends echo requests to the addresses in round-robin order. Earlier requests stay pending while
 /// later ones are sent, so a late reply still counts.
+///
+/// Returns the first reply, or else the most informative failure. Fails if this host lacks the
+/// resources to run `ping`.
 fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, String> {
     let Attempts { addrs, rounds, deadline } = attempts;
     let interval = datagram::resend_interval(rounds * addrs.len() as u32, deadline);
@@ -60,6 +63,7 @@ fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, Strin
             }
             failed = Some(more_informative(failed, finding));
             if pending.is_empty() {
+                // No reply can arrive any more, so send the next request early.
                 next_send = next_send.min(clock::mono().after(RETRY_PAUSE));
             }
         }

@@ -73,6 +73,8 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     cli::run(&PROGRAM, args, run)
 }
 
+/// Binds every `--listen` address, prints the bound addresses, and serves connections until the
+/// process is killed or an error occurs.
 fn run(args: Args) -> Result<ExitCode, EarlyExit> {
     let behaviour = Arc::new(Behaviour {
         mode: args.value("--mode", str::parse)?,
@@ -89,6 +91,7 @@ fn run(args: Args) -> Result<ExitCode, EarlyExit> {
         );
     }
     if addresses.is_empty() {
+        // Use the option's default value.
         addresses = args.value("--listen", parse_range)?;
     }
     let listeners = addresses.into_iter().map(listen::bind).collect::<Result<Vec<_>>>()?;
@@ -123,6 +126,7 @@ fn accept(
             })?);
         }
 
+        // Without `--flap`, the listeners stay open forever.
         let (up, down) = flap.unwrap_or((Duration::MAX, Duration::ZERO));
         clock::sleep(up);
         for addr in bound {
@@ -175,6 +179,8 @@ fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
     }
 }
 
+/// Handles a connection according to the server's mode. Returns when the client closes the
+/// connection, or after the delay in `close` mode. Fails if the connection is idle for too long.
 fn respond(stream: &mut TimedStream, behaviour: &Behaviour) -> io::Result<()> {
     stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
     if matches!(behaviour.mode, Mode::Banner | Mode::Close) {

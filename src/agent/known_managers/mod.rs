@@ -90,16 +90,16 @@ impl KnownManagers {
     /// are added after such a loss may have connected before, so their `since_run` is set to 0.
     pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
         let path = dir.join("managers.json");
-        let known = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
-        let is_new = known.is_none() && run == 1;
-        let was_lost = match &known {
-            Some(known) => known.iter().any(|known| known.since_run == 0),
+        let saved = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
+        let is_new = saved.is_none() && run == 1;
+        let was_lost = match &saved {
+            Some(list) => list.iter().any(|manager| manager.since_run == 0),
             None => !is_new,
         };
         let managers = KnownManagers {
             path,
             since: if was_lost { 0 } else { run },
-            known: known.unwrap_or_default(),
+            known: saved.unwrap_or_default(),
             serial: 0,
             unsaved: false,
         };
@@ -117,27 +117,27 @@ impl KnownManagers {
     /// Returns the reason for refusing the manager, to be logged and sent to it.
     pub fn admit(&mut self, hello: &Hello, key: Option<&Key>, now: Mono) -> Result<u64, String> {
         let rights = key.map_or(Rights::Own, |key| key.rights);
-        let index = match self.known.iter().position(|known| known.id == hello.id) {
+        let index = match self.known.iter().position(|manager| manager.id == hello.id) {
             Some(index) => index,
             None => self.add(hello, rights)?,
         };
 
-        let known = &mut self.known[index];
-        if rights < known.rights {
-            let name = &known.name;
+        let manager = &mut self.known[index];
+        if rights < manager.rights {
+            let name = &manager.name;
             return Err(format!(
                 "manager {name} ({}) previously used a key with full rights, but this key is read-only; to accept it, run tcpmon-agent --forget {name}",
                 hello.id
             ));
         }
-        let is_unresponsive = now.since(known.last_contact).as_secs() >= IDLE_TIMEOUT_S;
-        if rights > known.rights {
+        let is_unresponsive = now.since(manager.last_contact).as_secs() >= IDLE_TIMEOUT_S;
+        if rights > manager.rights {
             // The manager now uses a key with more rights. Discard the acknowledgement positions
             // (`cursors`) that were reported with the read-only key, because they are either
             // outdated or came from an impostor using this manager's ID.
-            known.cursors.clear();
-        } else if known.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
-            let name = &known.name;
+            manager.cursors.clear();
+        } else if manager.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
+            let name = &manager.name;
             return Err(format!(
                 "manager {name} ({}) is already connected from another process with the same id",
                 hello.id
@@ -145,22 +145,23 @@ impl KnownManagers {
         }
 
         self.serial += 1;
-        known.last_serial = self.serial;
-        known.session = Some(hello.instance);
-        known.last_contact = now;
-        let has_rejoined = std::mem::take(&mut known.has_left);
-        let changed = has_rejoined || known.name != hello.name || known.rights != rights;
-        known.name = hello.name.clone();
-        known.rights = rights;
+        manager.last_serial = self.serial;
+        manager.session = Some(hello.instance);
+        manager.last_contact = now;
+        let has_rejoined = std::mem::take(&mut manager.has_left);
+        let changed = has_rejoined || manager.name != hello.name || manager.rights != rights;
+        manager.name = hello.name.clone();
+        manager.rights = rights;
         if changed {
             self.save_or_log();
         }
         Ok(self.serial)
     }
 
-    /// Adds a new manager, saves the list, and returns the manager's index.
+    /// Adds a new manager, saves the list, and returns the manager's index. Fails, leaving the list
+    /// unchanged, if a limit on the number of managers is reached or the list can't be saved.
     fn add(&mut self, hello: &Hello, rights: Rights) -> Result<usize, String> {
-        let readers = self.known.iter().filter(|known| known.rights == Rights::Read);
+        let readers = self.known.iter().filter(|manager| manager.rights == Rights::Read);
         if rights == Rights::Read && readers.count() >= READERS_MAX {
             return Err(format!(
                 "the limit of {READERS_MAX} read-only managers is reached; to remove one, run tcpmon-agent --forget NAME"
@@ -289,12 +290,12 @@ impl KnownManagers {
     /// merge records across it.
     pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
-        for known in &self.known {
-            for RunPart { range, .. } in known.parts(whole_run(run)) {
+        for manager in &self.known {
+            for RunPart { range, .. } in manager.parts(whole_run(run)) {
                 if range.first > 1 {
                     ranges.push(InFlight { acknowledged: range.first - 1, sent: range.first - 1 });
                 }
-                if let Some(cursor) = known.cursors.get(&range.epoch) {
+                if let Some(cursor) = manager.cursors.get(&range.epoch) {
                     ranges.push(cursor.in_flight);
                 }
             }
@@ -411,14 +412,14 @@ impl KnownManagers {
         let matches: Vec<Id> = self
             .known
             .iter()
-            .filter(|known| known.name == *name || known.id.to_string() == name.as_str())
-            .map(|known| known.id)
+            .filter(|manager| manager.name == *name || manager.id.to_string() == name.as_str())
+            .map(|manager| manager.id)
             .collect();
         let reason = match matches[..] {
             [id] => return Ok(id),
             [] if self.known.is_empty() => "no such manager; none is known".to_string(),
             [] => {
-                let names: Vec<&str> = self.known.iter().map(|known| known.name.as_str()).collect();
+                let names: Vec<&str> = self.known.iter().map(|manager| manager.name.as_str()).collect();
                 format!("no such manager; known: {}", names.join(", "))
             }
             _ => {

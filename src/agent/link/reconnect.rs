@@ -32,6 +32,8 @@ pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Resul
         .map(drop)
 }
 
+/// Connects to the manager at `address` and runs a session, then reconnects with backoff, forever.
+/// The backoff is reset only by a session in which the manager asked for records.
 fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     let mut failures = 0u32;
     let mut last_logged = String::new();
@@ -40,7 +42,7 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     let mut key_index = 0usize;
     loop {
         let outcome = connect(agent, resolver, address, &mut key_index);
-        let is_unconnected =
+        let is_connect_failure =
             outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectFailed);
         match outcome {
             Ok((channel, session)) => {
@@ -66,7 +68,7 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
         }
         failures = failures.saturating_add(1);
         let delay = backoff_delay(failures, clock::random());
-        if is_unconnected {
+        if is_connect_failure {
             sleep_until_queried(agent, delay);
         } else {
             clock::sleep(delay);
@@ -100,7 +102,8 @@ fn record_attempt(agent: &Agent, dialled: &DialResult) {
     }
 }
 
-/// Connects to the manager, performs the handshake, and starts a session.
+/// Connects to the manager, performs the handshake, and starts a session. `key_index` selects the
+/// key to try, and is advanced if the handshake fails.
 fn connect(
     agent: &Arc<Agent>,
     resolver: &Resolver,

@@ -85,6 +85,8 @@ impl Watchdog {
         let absence = now.since(last_contact);
         let condition = if absence >= ALERT_AFTER { Condition::Away } else { Condition::Fine };
         let is_due = if self.notified.is_some() {
+            // Just after a restart, the absence is short even if no manager has connected, so
+            // require an actual contact before reporting a recovery.
             condition == Condition::Fine && last_contact > Mono(0)
         } else {
             if absence + ONLINE_FOR >= ALERT_AFTER && is_online() {
@@ -127,7 +129,8 @@ pub fn start(
     Ok(())
 }
 
-/// Delivers a notification if one is due, and saves the new state to `path`.
+/// Delivers a notification if one is due, and saves the new state to `path`. If the delivery fails,
+/// a later call retries it with the same message ID.
 fn poll(
     agent: &Agent,
     resolver: &Resolver,

@@ -209,6 +209,8 @@ fn read_modules(path: &str) -> Result<Vec<ProbeModule>> {
     })
 }
 
+/// Parses the `--manager` options. Fails if an address is invalid or repeated, or if there are too
+/// many.
 fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, EarlyExit> {
     let mut managers: Vec<HostPort> = Vec::new();
     for text in args.all("--manager") {
@@ -239,16 +241,16 @@ fn read_keys(files: Vec<PathBuf>) -> Result<Option<Vec<Key>>> {
 /// Fails if the agent would listen on or connect to a non-loopback address without a key, unless
 /// `--insecure` is given. Also rejects `--insecure` if the agent has a key.
 fn check_exposure(
-    keyed: bool,
+    has_key: bool,
     insecure: bool,
     listen: Option<SocketAddr>,
     managers: &[HostPort],
 ) -> Result<(), EarlyExit> {
-    if keyed && insecure {
+    if has_key && insecure {
         let text = "--insecure: this agent has a key, and never connects without it";
         return Err(EarlyExit::Usage(text.into()));
     }
-    if keyed {
+    if has_key {
         return Ok(());
     }
 
@@ -275,8 +277,8 @@ pub fn parse_flush_delay(max: Duration, text: &str) -> Result<Duration, String> 
     match text {
         "0" => Ok(Duration::ZERO),
         _ => match parse_duration(text)? {
-            d if d > max => Err(format!("expected at most {}", format_duration(max))),
-            d => Ok(d),
+            delay if delay > max => Err(format!("expected at most {}", format_duration(max))),
+            delay => Ok(delay),
         },
     }
 }

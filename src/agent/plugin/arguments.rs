@@ -199,17 +199,17 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let words = extra_opts::expand(words, &plugin)?;
     let mut opts: Vec<Opt> = PROGRAM.options().collect();
     opts.extend(IGNORED.iter().map(|line| Opt::new(line)));
-    let given = getopt::split(&opts, words)?;
+    let command_line = getopt::split(&opts, words)?;
 
-    let mut names = given.options.iter().map(|(name, _)| *name);
-    if let Some(print) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name)) {
-        if let Err(EarlyExit::Printed(text, _)) = cli::parse(&PROGRAM, vec![print.into()]) {
+    let mut names = command_line.options.iter().map(|(name, _)| *name);
+    if let Some(info_option) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name)) {
+        if let Err(EarlyExit::Printed(text, _)) = cli::parse(&PROGRAM, vec![info_option.into()]) {
             return Ok(Invocation::Print(text));
         }
     }
 
     let mut check = default_check(service, name);
-    check.apply_options(given)?;
+    check.apply_options(command_line)?;
     Ok(Invocation::Check(Box::new(check)))
 }
 
@@ -265,11 +265,11 @@ fn default_check(service: &str, name: String) -> Check {
 impl Check {
     /// Applies the options in order. The order matters because `-E`, which enables backslash
     /// escapes, only affects the options after it.
-    fn apply_options(&mut self, given: CommandLine) -> Result<(), String> {
-        let mut host = given.word;
+    fn apply_options(&mut self, command_line: CommandLine) -> Result<(), String> {
+        let mut host = command_line.word;
         let mut sni = None;
         let mut is_escaped = false;
-        for (name, value) in given.options {
+        for (name, value) in command_line.options {
             let text = std::str::from_utf8(value).unwrap_or_default();
             match name {
                 "-H" => host = Some(value),

@@ -46,7 +46,8 @@ pub fn expand(words: Vec<Word>, plugin: &str) -> Result<Vec<Word>, String> {
     Ok(expanded)
 }
 
-/// Reads the options that `[SECTION][@FILE]` refers to.
+/// Reads the options that `[SECTION][@FILE]` refers to. The section defaults to `plugin`. The file
+/// defaults to `MP_CONFIG_FILE`, or else to the first standard location that exists.
 fn read_options(location: &str, plugin: &str) -> Result<Vec<Word>, String> {
     let (section, file) = location.split_once('@').unwrap_or((location, ""));
     let section = if section.is_empty() { plugin } else { section };

@@ -56,34 +56,35 @@ impl Trace {
     }
 }
 
-/// Runs the probe and closes the connection gracefully.
+/// Runs the probe and closes the connection gracefully. If the server rejects the offered TLS
+/// ciphers, the probe is repeated once with all ciphers.
 pub fn run_probe(check: &Check) -> CheckResult {
     let start = clock::mono();
-    let until = start.after(check.timeout);
+    let deadline = start.after(check.timeout);
     let mut trace = Trace { start, text: check.is_verbose.then(String::new) };
     let mut result = CheckResult::default();
     let endpoint = endpoint_text(check);
     trace.add(format_args!("connect to {endpoint}"));
-    match connect(check, until) {
+    match connect(check, deadline) {
         Err(failure) => result.failure = Some(failure),
-        Ok(mut call) => {
-            let ip = call.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
+        Ok(mut client) => {
+            let ip = client.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
             trace.add(format_args!("connected{ip}"));
-            let mut outcome = exchange(check, &mut call, until, &mut result, &mut trace);
-            if call.connection.is_offer_refused {
+            let mut outcome = exchange(check, &mut client, deadline, &mut result, &mut trace);
+            if client.connection.is_offer_refused {
                 trace.add(format_args!("TLS handshake refused; reconnecting with all ciphers"));
-                if let Ok(second) = connect(check, until) {
-                    call = second;
-                    call.connection.offer = Offer::Full;
-                    outcome = exchange(check, &mut call, until, &mut result, &mut trace);
+                if let Ok(second) = connect(check, deadline) {
+                    client = second;
+                    client.connection.offer = Offer::Full;
+                    outcome = exchange(check, &mut client, deadline, &mut result, &mut trace);
                 }
             }
             result.failure = outcome.err().map(|failure| with_address(&endpoint, failure));
 
             let now = clock::mono();
-            result.took = now.since(start).saturating_sub(call.paused);
-            result.slow = call.slow;
-            call.close_within(until.since(now).min(CLOSE_TIMEOUT));
+            result.took = now.since(start).saturating_sub(client.paused);
+            result.slow = client.slow;
+            client.close_within(deadline.since(now).min(CLOSE_TIMEOUT));
             trace.add(format_args!("closed"));
         }
     }
@@ -117,17 +118,18 @@ fn connect(check: &Check, until: Mono) -> Result<InteractiveConnection, Failure>
     InteractiveConnection::connect(&HostPort { host: check.host.into(), port }, check.family, until)
 }
 
-/// Performs the TLS handshake, if any, then sends the request and checks the response.
+/// Performs the TLS handshake, if any, then sends the request, checks the response and sends the
+/// `--quit` text. The TLS details are stored in `result`.
 fn exchange(
     check: &Check,
-    call: &mut InteractiveConnection,
+    client: &mut InteractiveConnection,
     until: Mono,
     result: &mut CheckResult,
     trace: &mut Trace,
 ) -> Result<(), Failure> {
-    call.connection.stream.deadline = until;
+    client.connection.stream.deadline = until;
     if let Some(name) = &check.tls {
-        let (tls, handshake) = call.connection.start_tls(name, false);
+        let (tls, handshake) = client.connection.start_tls(name, false);
         if let Some(tls) = &tls {
             trace.add(format_args!("{} with {}", tls.version, tls.cipher));
             if let Some(trust) = tls.certificate.as_ref().and_then(|certificate| certificate.trust)
@@ -141,11 +143,11 @@ fn exchange(
         }
     }
     if let Some(text) = &check.send {
-        send(call, text, trace);
+        send(client, text, trace);
     }
     if !check.delay.is_zero() {
         clock::sleep(check.delay.min(until.since(clock::mono())));
-        call.paused += check.delay;
+        client.paused += check.delay;
         trace.add(format_args!("waited"));
         if clock::mono() >= until {
             return Err(Failure { why: FailureKind::Timeout, text: timeout_message(check) });
@@ -153,15 +155,15 @@ fn exchange(
     }
 
     let outcome =
-        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, call, until, trace) };
+        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, client, until, trace) };
     let may_quit =
         outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     if let Some(text) = &check.quit {
         // Don't send the `--quit` text if the server's protocol has its own command for ending the
         // session.
-        if may_quit && !call.connection.graceful_close.overrides_script_goodbye() {
-            send(call, text, trace);
-            call.connection.graceful_close.abandon();
+        if may_quit && !client.connection.graceful_close.overrides_script_goodbye() {
+            send(client, text, trace);
+            client.connection.graceful_close.abandon();
         }
     }
     outcome
@@ -198,9 +200,9 @@ fn should_exchange(
 
 /// Sends `text`. A write error is only logged in the verbose trace, because the check will detect
 /// the missing response anyway.
-fn send(call: &mut InteractiveConnection, text: &[u8], trace: &mut Trace) {
+fn send(client: &mut InteractiveConnection, text: &[u8], trace: &mut Trace) {
     let quoted_text = quoted(text, RESPONSE_BYTES_MAX);
-    match call.connection.send(text) {
+    match client.connection.send(text) {
         Ok(()) => trace.add(format_args!("sent {quoted_text}")),
         Err(error) => trace.add(format_args!("sent {quoted_text}: {error}")),
     }
@@ -209,7 +211,7 @@ fn send(call: &mut InteractiveConnection, text: &[u8], trace: &mut Trace) {
 /// Reads until the response matches or can no longer match.
 fn receive(
     check: &Check,
-    call: &mut InteractiveConnection,
+    client: &mut InteractiveConnection,
     until: Mono,
     trace: &mut Trace,
 ) -> Result<(), Failure> {
@@ -217,8 +219,8 @@ fn receive(
     loop {
         let idle_deadline =
             if response.is_empty() { until } else { clock::mono().after(IDLE_TIMEOUT) };
-        call.connection.stream.deadline = until.min(idle_deadline);
-        let received = match call.connection.receive() {
+        client.connection.stream.deadline = until.min(idle_deadline);
+        let received = match client.connection.receive() {
             Ok(received) if !received.is_empty() => received,
             end => {
                 let failure = end_of_response(check, &response, end.err());
@@ -227,9 +229,9 @@ fn receive(
             }
         };
         trace.add(format_args!("received {}", quoted(&received, RESPONSE_BYTES_MAX)));
-        for part in received.chunks(CHUNK_BYTES) {
+        for chunk in received.chunks(CHUNK_BYTES) {
             let is_first = response.is_empty();
-            response.extend_from_slice(part);
+            response.extend_from_slice(chunk);
             let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
                 // The response has reached `--maxbytes`. Mimic `check_tcp`, which then ignores the
                 // content: the check passes if the first chunk alone reached the limit, and fails
@@ -275,14 +277,14 @@ fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> 
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();
     let wanted = texts.join(if check.wanted.all { " and " } else { " or " });
-    let (why, found) = if response.is_empty() {
+    let (why, actual) = if response.is_empty() {
         (why, cause.to_string())
     } else if check.is_jailed {
         (FailureKind::Mismatch, "got a different response".to_string())
     } else {
         (FailureKind::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX)))
     };
-    Failure { why, text: format!("expected {}, {found}", truncate(&wanted, 2 * SHOWN_BYTES_MAX)) }
+    Failure { why, text: format!("expected {}, {actual}", truncate(&wanted, 2 * SHOWN_BYTES_MAX)) }
 }
 
 /// Checks the certificate's expiry if `-D` was given. Returns the state and a suffix for the

@@ -175,8 +175,8 @@ impl PoolState {
 }
 
 impl Prober {
-    /// Starts a prober with no targets. Targets whose addresses `reach` forbids will fail without
-    /// being contacted.
+    /// Starts a prober with no targets, and the thread that monitors the agent's network. Targets
+    /// whose addresses `reach` forbids will fail without being contacted.
     pub fn start(
         resolver: Resolver,
         reach: AddressFilter,
@@ -208,9 +208,9 @@ impl Prober {
         self.heartbeats.replace_targets(&targets);
         let mut pool = lock(&self.pool);
         let PoolState { schedule, unconfirmed, .. } = &mut *pool;
-        let earlier = std::mem::take(unconfirmed);
+        let previously_unconfirmed = std::mem::take(unconfirmed);
         for target in &targets {
-            if earlier.get(&target.name) == Some(&target.address) {
+            if previously_unconfirmed.get(&target.name) == Some(&target.address) {
                 unconfirmed.insert(target.name.clone(), target.address.clone());
             }
         }
@@ -238,6 +238,8 @@ impl Prober {
         Ok(())
     }
 
+    /// A worker thread's main loop, which runs probes as they become due. Returns when the pool no
+    /// longer needs this worker.
     fn work(self: &Arc<Prober>) {
         while let Some(job) = self.next_job() {
             let request = ProbeRequest {

@@ -42,6 +42,8 @@ impl RouteFile {
 }
 
 impl Prober {
+    /// The `path` thread's main loop. Runs the network monitor's timers, and sends each router ping
+    /// that is due from a thread of its own.
     pub(super) fn watch_path(self: &Arc<Prober>) {
         loop {
             let generation = self.path_wake.generation();

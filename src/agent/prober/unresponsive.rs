@@ -70,6 +70,8 @@ impl Prober {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
             pool.saved_changes = pool.path.held_changes;
             let mut lines = String::new();
+            // Record 1 is a clock record, from which `restore` can tell whether the host has
+            // rebooted. The results follow it.
             for (seq, (_, sample)) in (2..).zip(pool.path.held()) {
                 if lines.is_empty() {
                     let HostUptime { boot, up_ms } = uptime_at(clock::mono());
@@ -144,6 +146,8 @@ impl Prober {
         self.carry_out_actions(&mut pool, now);
     }
 
+    /// Performs the actions that the network monitor has queued, such as recording results and
+    /// scheduling extra probes. Then wakes the threads that are affected by the changes.
     pub(super) fn carry_out_actions(&self, pool: &mut PoolState, now: Mono) {
         let first_due = pool.schedule.next_at();
         while let Some(action) = pool.path.next_action() {

@@ -68,7 +68,8 @@ impl RunLog {
         self.all.last().map_or(1, |run| run.order + 1)
     }
 
-    /// Records that a run has reached sequence number `last`, adding the run if it is new.
+    /// Records that a run has reached sequence number `last`, adding the run if it is new. If the
+    /// list is then too long, the run with the fewest records is dropped.
     pub fn record_last_seq(&mut self, epoch: Epoch, order: u64, last: u64) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
             self.is_dirty |= last > run.last;

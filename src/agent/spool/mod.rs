@@ -121,14 +121,14 @@ impl Spool {
             log::line(format_args!("spool: {note}"));
         }
         let mut runs = RunLog::open(data)?;
-        for held in index.epochs() {
-            runs.record_last_seq(held.epoch, held.order, held.last());
+        for stored in index.epochs() {
+            runs.record_last_seq(stored.epoch, stored.order, stored.last());
         }
         let order = index.next_order().max(runs.next_order());
-        let base = SegmentHeader::new(agent, Epoch(clock::random()), order);
-        let room = SpaceLimits::new(data, options.limit);
-        room.create_reserves();
-        let appender = Appender::new(dir, base, room.segment_bytes);
+        let header = SegmentHeader::new(agent, Epoch(clock::random()), order);
+        let limits = SpaceLimits::new(data, options.limit);
+        limits.create_reserves();
+        let appender = Appender::new(dir, header, limits.segment_bytes);
         let spool = Arc::new(Spool {
             queue: Mutex::default(),
             wake_writer: Condvar::new(),
@@ -136,11 +136,11 @@ impl Spool {
             index: Mutex::new(index),
             appender: Mutex::new(appender),
             runs: Mutex::new(runs),
-            room: Mutex::new(room),
+            room: Mutex::new(limits),
             bell: Arc::default(),
             data: data.to_path_buf(),
-            epoch: base.epoch,
-            order: base.order,
+            epoch: header.epoch,
+            order: header.order,
             options,
             #[cfg(test)]
             threads: Mutex::default(),
@@ -173,7 +173,7 @@ impl Spool {
         let ready = lock(&self.queue).ready();
         let mut all: Vec<RunPart> = lock(&self.index)
             .epochs()
-            .map(|held| RunPart::new(held.order, held.epoch, held.first(), held.last()))
+            .map(|stored| RunPart::new(stored.order, stored.epoch, stored.first(), stored.last()))
             .collect();
 
         let runs = lock(&self.runs);
@@ -304,6 +304,8 @@ impl Spool {
         }
     }
 
+    /// Writes `lines` to the current segment file without syncing it, updates the index, and wakes
+    /// the threads that send records to managers.
     fn append(&self, appender: &mut Appender, lines: &str) -> Result<()> {
         if lines.is_empty() {
             return Ok(());
@@ -336,14 +338,14 @@ impl Spool {
         // have been lost.
         let is_first = queue.durable == 0;
         let is_pressing = is_first || queue.disk_error.is_some() || queue.count > QUEUE_MAX / 2;
-        let pause = match appender.unsynced_bytes {
+        let delay = match appender.unsynced_bytes {
             0 => return,
             _ if is_pressing || appender.has_full() => Duration::ZERO,
             bytes if is_urgent || bytes >= PLAIN_BYTES_MAX => SYNC_EVERY,
             _ => self.options.sync_plain_every,
         };
-        let at = clock::mono().after(pause);
-        if queue.sync_at.is_none_or(|known| at < known) {
+        let at = clock::mono().after(delay);
+        if queue.sync_at.is_none_or(|scheduled| at < scheduled) {
             queue.sync_at = Some(at);
             self.wake_syncer.notify_one();
         }
@@ -398,20 +400,21 @@ impl Spool {
     }
 
     /// Updates the run log with the last sequence number that the current run has stored durably.
-    /// Writes the run log to disk if a save is due.
+    /// Writes the run log to disk if a save is due. A failed save is reported as a disk error until
+    /// a later one succeeds.
     fn save_run_end(&self, last: u64) {
         let mut runs = lock(&self.runs);
         runs.record_last_seq(self.epoch, self.order, last);
         if !runs.take_save_due(clock::mono()) {
             return;
         }
-        let (path, kept) = runs.snapshot();
+        let (path, snapshot) = runs.snapshot();
         drop(runs);
-        let kept = files::save_json(&path, &kept);
-        if kept.is_err() {
+        let outcome = files::save_json(&path, &snapshot);
+        if outcome.is_err() {
             lock(&self.runs).mark_unsaved();
         }
-        let unsaved = kept.err().map(|error| error.to_string());
+        let unsaved = outcome.err().map(|error| error.to_string());
         let mut queue = lock(&self.queue);
         if let (Some(error), None) = (&unsaved, &queue.unsaved) {
             log::line(format_args!("spool: {error}"));

@@ -57,7 +57,8 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Queues a record. Returns its sequence number, and whether the writer must be woken.
+    /// Queues a record. Returns its sequence number, and whether the writer must be woken. If the
+    /// queue is full, the record is dropped, but still uses up a sequence number.
     pub fn push(&mut self, at: Wall, body: &Body) -> (u64, bool) {
         self.last += 1;
         let span = SeqSpan { first: self.last, seq: self.last };
@@ -67,10 +68,10 @@ impl Queue {
             self.dropped += 1;
             return (self.last, false);
         }
-        let before = self.unwritten_bytes();
+        let unwritten_before = self.unwritten_bytes();
         self.write(span, at, body);
-        let is_full = before < BATCH_BYTES && self.unwritten_bytes() >= BATCH_BYTES;
-        (self.last, before == 0 || is_full)
+        let has_filled_batch = unwritten_before < BATCH_BYTES && self.unwritten_bytes() >= BATCH_BYTES;
+        (self.last, unwritten_before == 0 || has_filled_batch)
     }
 
     fn write(&mut self, span: SeqSpan, at: Wall, body: &Body) {
@@ -116,13 +117,13 @@ impl Queue {
             }
             bytes += line.len();
         }
-        let part = &self.lines[self.written_bytes..][..bytes];
-        let part = with_leading_gap(last, part);
+        let batch = &self.lines[self.written_bytes..][..bytes];
+        let batch = with_leading_gap(last, batch);
         self.written_bytes += bytes;
         self.retry_at = clock::mono().after(RETRY_EVERY);
         let is_urgent = self.is_urgent;
         self.is_urgent &= self.unwritten_bytes() > 0;
-        (part, is_urgent)
+        (batch, is_urgent)
     }
 
     /// Marks every record that has not been synced to disk as needing to be written again. Call

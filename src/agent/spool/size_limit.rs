@@ -179,20 +179,21 @@ fn log_error(error: &Error) {
 }
 
 impl Spool {
-    /// Saves as much of the in-memory queue as possible while the disk is full. `durable` is the
-    /// position of the last record on disk.
+    /// Saves as much of the in-memory queue as possible while the disk is full. If the preallocated
+    /// reserve file is not enough, compacts or deletes one old segment, at most once per
+    /// `EVICTION_INTERVAL`. `durable` is the position of the last record on disk.
     pub(super) fn handle_full_disk(&self, durable: &SegmentHeader) {
-        let mut room = lock(&self.room);
+        let mut limits = lock(&self.room);
         let now = clock::mono();
-        if now < room.next_reserve_write {
+        if now < limits.next_reserve_write {
             return;
         }
-        let has_space = self.save_queue_to_reserve(&mut room, durable);
-        if has_space || now < room.next_sacrifice {
+        let has_space = self.save_queue_to_reserve(&mut limits, durable);
+        if has_space || now < limits.next_sacrifice {
             return;
         }
 
-        room.next_sacrifice = now.after(EVICTION_INTERVAL);
+        limits.next_sacrifice = now.after(EVICTION_INTERVAL);
         if let Err(error) = self.free_space(durable.last, 0) {
             log_error(&error);
         }
@@ -205,7 +206,7 @@ impl Spool {
     /// Returns `true` if the summary fit in the file and the queue is now at most half full, so
     /// that there is no need to free disk space. Shortly after startup (until `grace_until`), a
     /// missing reserve file is treated as if the summary had fit.
-    fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
+    fn save_queue_to_reserve(&self, limits: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
             (with_leading_gap(durable.last, &queue.lines), queue.last)
@@ -214,18 +215,19 @@ impl Spool {
             return true;
         }
         let began = clock::mono();
-        let base = SegmentHeader { totals: Totals::default(), ..*durable };
+        let header = SegmentHeader { totals: Totals::default(), ..*durable };
         let in_flight = lock(&self.runs).in_flight(self.epoch);
-        let text = summary(&base, lines.as_bytes(), &in_flight);
-        let fits = room.write(&text);
+        let text = summary(&header, lines.as_bytes(), &in_flight);
+        let fits = limits.write(&text);
         let took = clock::mono().since(began);
+        // Limit the writes to about 2 KB per second, to reduce flash wear, and to 5% of the time.
         let delay = Duration::from_millis(text.len() as u64 / 2).max(RESERVE_EVERY).max(took * 20);
-        room.next_reserve_write = began.after(delay);
+        limits.next_reserve_write = began.after(delay);
         let mut queue = lock(&self.queue);
         if queue.count > QUEUE_MAX / 2 {
-            queue.summarise(last, &text[base.line().len()..]);
+            queue.summarise(last, &text[header.line().len()..]);
         }
-        let can_wait = room.own_reserve.is_none() && began < room.grace_until;
+        let can_wait = limits.own_reserve.is_none() && began < limits.grace_until;
         (fits || can_wait) && queue.count <= QUEUE_MAX / 2
     }
 
@@ -233,9 +235,9 @@ impl Spool {
     /// the current run's last synced record.
     pub(super) fn keep_within_limit(&self, durable: u64) {
         // Hold the lock so that the writer thread can't free space at the same time.
-        let room = lock(&self.room);
+        let limits = lock(&self.room);
         loop {
-            match self.free_space(durable, room.limit) {
+            match self.free_space(durable, limits.limit) {
                 Ok(true) => {}
                 Ok(false) => return,
                 Err(error) => return log_error(&error),

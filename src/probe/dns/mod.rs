@@ -59,7 +59,8 @@ fn ask_addresses(
     }
 }
 
-/// Queries one address, and evaluates its reply. Fails if this host has run out of sockets.
+/// Queries one address up to `rounds` times over UDP, and evaluates its reply. If the reply is
+/// truncated, the query is repeated over TCP. Fails if this host has run out of sockets.
 fn ask_address(
     target: &Target,
     check: &DnsCheck,
@@ -177,8 +178,8 @@ fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -
     }
     Some(match &check.answer {
         Some(expected) if !records.is_empty() => {
-            let found = format_list(&records, LISTED_RECORDS_MAX);
-            format!("{code}, but the answer is {}, not {}", escape(&found), escape(expected))
+            let actual = format_list(&records, LISTED_RECORDS_MAX);
+            format!("{code}, but the answer is {}, not {}", escape(&actual), escape(expected))
         }
         _ => format!("{code}, but no {} record", check.record_type),
     })

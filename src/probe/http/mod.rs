@@ -259,6 +259,7 @@ impl Chain<'_> {
         Next::Finish(Err(self.navigation.explain(failure)))
     }
 
+    /// Describes an error that occurred while sending the request or waiting for its response.
     fn exchange_failure(&self, error: ExchangeError) -> Failure {
         match error {
             ExchangeError::Send(error) => io_failure("send", &error),

@@ -166,6 +166,9 @@ impl<T> PathMonitor<T> {
 
     /// Returns whether the failed probe in `held` was caused by the agent's own network, or `None`
     /// if that is still unknown. `later` contains the target's subsequent results.
+    ///
+    /// If the probe started during a brief network outage, this may request another probe of the
+    /// target, or report that outage.
     fn judge(
         &mut self,
         target: usize,
@@ -174,6 +177,8 @@ impl<T> PathMonitor<T> {
         censuses: &Censuses,
         now: Mono,
     ) -> Option<bool> {
+        // A brief network outage can explain the failure only if the target was not already
+        // failing.
         if self.counted(target) == 0 {
             let candidates = self.interruptions_at(held).chain(held.interruption);
             held.interruption = candidates.max_by_key(|candidate| candidate.until);
@@ -214,7 +219,8 @@ impl<T> PathMonitor<T> {
     }
 
     /// Decides the cause of a failed probe without waiting for more evidence. Returns `true` if the
-    /// agent's own network is to blame.
+    /// agent's own network is to blame, in which case the LAN or the internet connection is also
+    /// marked as down.
     fn force_verdict(&mut self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         let mut evidence =
             without_awaited_hosts(self.evidence(held.scope, held.started, censuses, now));
@@ -255,12 +261,12 @@ impl<T> PathMonitor<T> {
 
         let fault = Some(Fault { since, ..interruption.fault });
         let current = self.summary.findings;
-        let during = if interruption.is_lan {
+        let during_outage = if interruption.is_lan {
             Findings { lan: fault, ..current }
         } else {
             Findings { line: fault, ..current }
         };
-        self.actions.push_back(Action::Report(during));
+        self.actions.push_back(Action::Report(during_outage));
         self.actions.push_back(Action::Report(current));
     }
 }

@@ -246,6 +246,7 @@ impl<T> PathMonitor<T> {
             self.peers.targets.resize_with(index + 1, || None);
         }
         self.peers.targets[index] = is_evidence.then(TargetPeer::default);
+        // Evaluate the network again as soon as possible.
         self.evaluate_at = Some(Mono(0));
         self.take_held(index)
     }
@@ -280,6 +281,7 @@ impl<T> PathMonitor<T> {
         let is_unchanged = previous == Some(response)
             && ip.is_none_or(|ip| peer.address.is_some_and(|address| address.ip == ip));
         if !is_unchanged {
+            // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
         let Some(ip) = ip else {
@@ -321,6 +323,7 @@ impl<T> PathMonitor<T> {
         }
         let is_new_manager = known_scope.is_none() && contact != Contact::AgentMessage;
         if is_new_manager || contact == Contact::ManagerUnanswered {
+            // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
         if contact != Contact::ManagerUnanswered {
@@ -358,6 +361,8 @@ impl<T> PathMonitor<T> {
         self.references.take_due(now)
     }
 
+    /// Records the outcome of a router ping. A reply may end a network fault, and repeated misses
+    /// cause other hosts to be probed early to test the network.
     pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         let has_replied = self.references.record_outcome(ping, reply, now);
         if has_replied {
@@ -383,6 +388,7 @@ impl<T> PathMonitor<T> {
             _ => {}
         }
         if !has_replied || self.line.suspected.is_some() {
+            // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
         self.advance(now);
@@ -433,9 +439,11 @@ impl<T> PathMonitor<T> {
             self.end_fault(AddressScope::Public, sent, now);
             self.summary.is_known = true;
         } else {
+            // The LAN worked at `sent`, so ignore the gateway pings that were missed until then.
             self.references.gateway.count_from(Mono(sent.0 + 1));
         }
         if self.held_count > 0 {
+            // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
     }
@@ -493,6 +501,9 @@ impl<T> PathMonitor<T> {
         self.references.set_destination(replacement.map(|address| address.ip));
     }
 
+    /// Determines whether the LAN and the internet connection are down. Queues the resulting
+    /// actions: recording the held-back results whose cause is now known, probing other hosts to
+    /// test the network, and reporting any change of state.
     fn evaluate(&mut self, now: Mono) {
         self.choose_destination();
         for scope in [AddressScope::Private, AddressScope::Public] {
@@ -618,15 +629,15 @@ impl<T> PathMonitor<T> {
         verdict: Verdict,
         censuses: &Censuses,
     ) -> Option<Fault> {
-        let (evidence, point, census) = match (verdict, scope == AddressScope::Public) {
+        let (evidence, router, census) = match (verdict, scope == AddressScope::Public) {
             (Verdict::Lan(evidence), false) => (evidence, &self.references.gateway, &censuses.all),
             (Verdict::Line(evidence), true) => (evidence, &self.references.outer, &censuses.public),
             _ => return None,
         };
         let since = if is_measured(evidence) {
-            let last_proof = point.replied.max(self.part(scope).answered);
+            let last_proof = router.replied.max(self.part(scope).answered);
             let first_held = self.first_held_after(scope, last_proof);
-            first_held.map_or(point.first_miss, |started| started.min(point.first_miss))
+            first_held.map_or(router.first_miss, |started| started.min(router.first_miss))
         } else {
             census.first_silent?
         };
@@ -647,9 +658,9 @@ impl<T> PathMonitor<T> {
         // ping. In that case, extra pings could exceed its rate limit, and three missed pings in a
         // row would look like an outage.
         let references = &mut self.references;
-        let point =
+        let router =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
-        if point.misses == 0 {
+        if router.misses == 0 {
             references.bring_forward(now);
         }
     }

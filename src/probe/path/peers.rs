@@ -124,9 +124,11 @@ impl Peers {
         Some(contact.address.scope)
     }
 
+    /// Records an exchange with a manager or remote agent, and updates the time from which it
+    /// counts as unresponsive. If the list is full, the least recently active entry is dropped.
     pub fn record_contact(&mut self, address: Address, contact: Contact, now: Mono) {
-        let known = self.contacts.iter().position(|known| known.address.ip == address.ip);
-        let previous = known.map(|index| self.contacts.swap_remove(index));
+        let position = self.contacts.iter().position(|peer| peer.address.ip == address.ip);
+        let previous = position.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
             // Use `CONTACT_LIFETIME` rather than the shorter `CONTACT_TIMEOUT`, because a
@@ -193,8 +195,9 @@ impl Peers {
         has_target || contacts.any(|contact| contact.silent_since <= now)
     }
 
-    /// Counts the responding and unresponsive hosts whose address scope is `scope` or a wider one.
-    /// From narrowest to widest, the scopes are: this host, private addresses, public addresses.
+    /// Counts the hosts that have stopped responding or may still respond, among those whose
+    /// address scope is `scope` or a wider one. From narrowest to widest, the scopes are: this
+    /// host, private addresses, public addresses.
     pub fn census(&self, scope: AddressScope, period: Period) -> Census {
         let mut count = Count::default();
         let mut has_silent_target = false;
@@ -216,6 +219,7 @@ impl Peers {
 
         for contact in self.contacts.iter().filter(|contact| contact.address.scope >= scope) {
             let is_new = Some(contact.silent_since) > period.answered;
+            // After a network outage has ended, give managers and remote agents time to reconnect.
             let may_reconnect = is_new
                 && period.recovered > Mono(0)
                 && period.now < period.recovered.after(CONTACT_TIMEOUT);
@@ -263,6 +267,8 @@ impl Peers {
         }
 
         let mut chosen = Vec::new();
+        // Choose at most one target per network first. If that yields too few, settle for distinct
+        // addresses.
         for group_of in [network_of, std::convert::identity] {
             let mut covered: Vec<IpAddr> = failed.iter().map(|ip| group_of(*ip)).collect();
             covered.sort_unstable();
@@ -308,6 +314,9 @@ impl Count {
         is_new
     }
 
+    /// Reduces the collected hosts to counts of distinct addresses and networks. Counting stops at
+    /// `WIDESPREAD_MIN`, and each target that has not been probed yet is added as a possible
+    /// response.
     fn finish(mut self) -> Census {
         self.silent.sort_unstable();
         let mut addresses = Distinct::default();
@@ -331,12 +340,12 @@ impl Count {
             addresses.insert(*ip);
             networks.insert(network_of(*ip));
         }
-        let at_least = usize::from(is_any_awaited);
+        let awaited_min = usize::from(is_any_awaited);
         let mut awaited_networks = networks.0.len() - silent_networks;
         if silent_networks >= WIDESPREAD_MIN {
-            awaited_networks = at_least;
+            awaited_networks = awaited_min;
         }
-        let awaited_addresses = (addresses.0.len() - silent_addresses).max(at_least);
+        let awaited_addresses = (addresses.0.len() - silent_addresses).max(awaited_min);
         Census {
             addresses: Tally {
                 silent: silent_addresses,

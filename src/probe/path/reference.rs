@@ -178,6 +178,9 @@ pub(super) struct ReferencePoints {
 }
 
 impl ReferencePoints {
+    /// Creates the state without a ping destination. `saved` is the route that was discovered
+    /// before the agent restarted, if any. A search for the routers is due immediately in either
+    /// case.
     pub fn new(saved: Option<Route>) -> ReferencePoints {
         ReferencePoints {
             route: saved.filter(|route| route.outer_ttl > 1),
@@ -334,6 +337,8 @@ impl ReferencePoints {
         }
     }
 
+    /// Records the outcome of a ping to the gateway, and returns whether the gateway replied. A
+    /// gateway that keeps ignoring pings while it forwards traffic is no longer used as evidence.
     fn record_gateway(&mut self, ping: &HopPing, reply: HopReply) -> bool {
         self.gateway.is_in_flight = false;
         let Some(route) = &mut self.route else {
@@ -360,6 +365,9 @@ impl ReferencePoints {
         false
     }
 
+    /// Records the outcome of a ping to the ISP's router, and returns whether that router replied.
+    /// The route is discarded if the router keeps ignoring pings while it forwards traffic, if the
+    /// ping reached its destination, or if this host has no working `ping` program.
     fn record_outer(&mut self, ping: &HopPing, reply: HopReply) -> bool {
         self.outer.is_in_flight = false;
         let router = match reply {
@@ -395,6 +403,9 @@ impl ReferencePoints {
         self.set_destination(None);
     }
 
+    /// Advances the search for the ISP's router with the outcome of `ping`: adopts the route if the
+    /// router was found, and otherwise retries or tries the next TTL. If the search fails, another
+    /// is scheduled with exponential backoff.
     fn continue_search(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         let Some(search) = &mut self.search else {
             return;
@@ -417,6 +428,7 @@ impl ReferencePoints {
                 return;
             }
             HopReply::Lost | HopReply::Unreachable(_) => {}
+            // A greater TTL can't help, so end the search.
             HopReply::Echo | HopReply::NotSent | HopReply::Unusable => search.ttl = TTL_MAX,
         }
 

@@ -235,7 +235,8 @@ impl Schedule {
     }
 
     /// Removes and returns the next probe, if one is due. Probes that are too far overdue to start
-    /// are recorded as skipped, with `reason` as the cause.
+    /// are recorded as skipped, with `reason` as the cause. Probes that could trigger a rate limit
+    /// on their port are skipped or postponed.
     pub fn take_due(&mut self, now: Mono, reason: SkipReason) -> Option<Job> {
         while self.next_at().is_some_and(|due| due <= now) {
             let Reverse((due, index)) = self.due.pop()?;
@@ -317,7 +318,8 @@ impl Schedule {
     }
 
     /// Marks a probe as finished, and schedules the target's next regular probe or an earlier
-    /// recheck.
+    /// recheck. Queues an event if rate limiting has changed the target's interval, or if the probe
+    /// took so long that later ones must be skipped.
     pub fn finish(&mut self, job: &Job, is_ok: bool, now: Mono) {
         let index = job.slot;
         let Some(slot) = &mut self.slots[index] else {

@@ -235,24 +235,26 @@ impl Ports {
         }
 
         let port = self.0.entry(load.id).or_default();
-        let earlier = port.counted.count(now);
+        let recent_connections = port.counted.count(now);
         port.last_probe = now;
         if outcome == ConnectOutcome::Accepted {
             port.counted.add(1, now);
+            // Only a window without any failure can show that the port has no rate limit.
             let is_steady = port.counted.0.front().is_some_and(|first| *first > port.last_failure);
-            port.is_unlimited |= is_steady && earlier >= CONNECTIONS_MAX;
+            port.is_unlimited |= is_steady && recent_connections >= CONNECTIONS_MAX;
             port.failures = 0;
             port.next_turn = now;
             return false;
         }
 
+        // A firewall is assumed to count a rejected connection twice.
         port.counted.add(2, now);
         port.last_failure = now;
         port.next_turn = port.next_turn.max(now.after(BACKOFF));
         port.failures = port.failures.saturating_add(1);
         if port.failures == 1 {
             port.failing_since = now;
-            port.seems_limited = load.is_fast() && !port.is_unlimited && earlier >= CONNECTIONS_MAX;
+            port.seems_limited = load.is_fast() && !port.is_unlimited && recent_connections >= CONNECTIONS_MAX;
         }
         if !port.seems_limited || port.failures != FAILURES_MIN || now < port.paced_until {
             return false;

@@ -75,9 +75,9 @@ impl InteractiveConnection {
             let cause = tidy_os_message(&error.to_string());
             Failure { why, text: format!("connect to {path}: {cause}") }
         })?;
-        let line = Connection::new(TimedStream::new(stream, until));
+        let connection = Connection::new(TimedStream::new(stream, until));
         Ok(InteractiveConnection {
-            connection: line,
+            connection,
             peer: None,
             slow: None,
             paused: Duration::ZERO,

@@ -221,6 +221,8 @@ fn connect_timeout(target: &Target) -> Duration {
 
 /// Compares the outcome of the connection attempt with the port's expected state, and runs the
 /// script if the port is open. Timings and TLS details are added to `sample`.
+///
+/// Returns the connection if one was established, and the failure if the check failed.
 fn check(
     outcome: Result<TimedStream, Failure>,
     target: &Target,
@@ -293,9 +295,9 @@ fn run_script(
             RunnerStep::Send(bytes) => send(connection, &mut runner, bytes)?,
             RunnerStep::Tls(step) => {
                 let began = clock::mono();
-                let wants_proof = step.cert == CertRule::Trusted;
+                let must_verify = step.cert == CertRule::Trusted;
                 let (details, handshake) =
-                    connection.start_tls(&tls_host(target, step), wants_proof);
+                    connection.start_tls(&tls_host(target, step), must_verify);
                 established = clock::mono();
                 sample.phases.tls = Some(micros(established.since(began)));
                 sample.tls = details.map(Box::new);
@@ -330,7 +332,8 @@ fn tls_host(target: &Target, step: &StartTls) -> String {
     }
 }
 
-/// Carries out a `send` step.
+/// Carries out a `send` step. If sending fails but the server has sent a final message, that
+/// message is passed to `runner` and no error is returned.
 fn send(
     connection: &mut Connection,
     runner: &mut ScriptRunner<'_>,
@@ -348,8 +351,8 @@ fn send(
     // If sending failed, look for a final message from the server. A server that refuses a client
     // may close immediately, and its message is more informative than the send error.
     match connection.receive() {
-        Ok(last) if !last.is_empty() => {
-            runner.record_received(&last);
+        Ok(final_message) if !final_message.is_empty() => {
+            runner.record_received(&final_message);
             Ok(())
         }
         Err(error) if error.kind() == io::ErrorKind::Unsupported => Err(io_failure("read", &error)),

@@ -127,6 +127,8 @@ impl OpenConnection {
         }
     }
 
+    /// Continues closing the connection on a new thread until `deadline`. If too many connections
+    /// are already closing, or no thread can be started, the connection is dropped instead.
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
         // Reserve half of the background threads for connections that still have to send a quit
@@ -152,10 +154,10 @@ impl OpenConnection {
         }
     }
 
-    /// Continues closing the connection until the stage `last` is complete. Returns `false` if
+    /// Continues closing the connection until `last_stage` is complete. Returns `false` if
     /// `deadline` passes first.
-    fn advance(&mut self, deadline: Mono, last: CloseStage) -> bool {
-        while self.stage <= last {
+    fn advance(&mut self, deadline: Mono, last_stage: CloseStage) -> bool {
+        while self.stage <= last_stage {
             match self.step(deadline) {
                 Err(error) if error.kind() != io::ErrorKind::TimedOut => {
                     self.stage = CloseStage::Closed;
@@ -165,9 +167,11 @@ impl OpenConnection {
             }
         }
         self.update_greeters();
-        self.stage > last
+        self.stage > last_stage
     }
 
+    /// Performs the next I/O operation of the graceful close: sending the protocol's closing
+    /// message, shutting down this side of the connection, or reading and discarding input.
     fn step(&mut self, deadline: Mono) -> io::Result<()> {
         let Connection { stream, graceful_close, .. } = &mut *self.connection;
         stream.deadline = deadline;

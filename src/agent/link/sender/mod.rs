@@ -65,6 +65,7 @@ impl Sender {
             session,
             started: clock::mono(),
             has_resumed: false,
+            // The first keepalive is due immediately.
             next_keepalive: Mono(0),
             last_polled: Mono(0),
             reported_trouble: false,
@@ -78,7 +79,10 @@ impl Sender {
         }
     }
 
-    /// Appends the next messages to `out`, if there are any.
+    /// Appends the next messages to `out`, if there are any: queued replies, a keepalive if one is
+    /// due, and then records or target states.
+    ///
+    /// `out` must be empty, because its whole length is counted against the send window.
     pub fn fill(&mut self, out: &mut Vec<u8>) {
         let agent = Arc::clone(&self.session.agent);
         let now = clock::mono();
@@ -86,7 +90,7 @@ impl Sender {
         for message in std::mem::take(&mut lock(&self.session.shared).outbox) {
             push(out, &message);
         }
-        let in_trouble = agent.recorder.spool.disk_error().is_some();
+        let has_disk_error = agent.recorder.spool.disk_error().is_some();
         let path = agent.prober.path_summary();
         let queued = lock(&self.session.shared).compare_requests.pop_front();
         let compare = queued.or_else(|| self.network_probe(path));
@@ -96,11 +100,11 @@ impl Sender {
         }
         let has_stale = agent.recorder.has_stale_targets();
         // Report a change of status immediately, instead of waiting for the next keepalive.
-        let status_changed = in_trouble != self.reported_trouble
+        let status_changed = has_disk_error != self.reported_trouble
             || path != self.reported_path
             || has_stale != self.reported_stale;
         if now >= self.next_keepalive || status_changed || compare.is_some() {
-            self.reported_trouble = in_trouble;
+            self.reported_trouble = has_disk_error;
             self.reported_path = path;
             self.reported_stale = has_stale;
             self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
@@ -118,11 +122,11 @@ impl Sender {
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
-        let records = if may_send_results { self.fill_results(now, out) } else { None };
+        let last_record = if may_send_results { self.fill_results(now, out) } else { None };
 
         let mut shared = lock(&self.session.shared);
         shared.flow.sent(out.len());
-        if let Some((epoch, seq)) = records {
+        if let Some((epoch, seq)) = last_record {
             shared.flow.mark(epoch, seq, now);
         }
     }
@@ -235,14 +239,14 @@ impl Sender {
     /// that the manager has not fully received. Returns the epoch and sequence number of the last
     /// record appended, if any.
     fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
-        let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
+        let bytes_max = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
         // Hold back the current run's records until the manager has reported which records it
         // already has from each earlier run. Managers store runs in order of arrival, so the
         // earlier runs must be sent first.
-        let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
-        let current = lacking.last().map(|range| range.epoch);
-        for range in lacking {
+        let (missing, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
+        let current = missing.last().map(|range| range.epoch);
+        for range in missing {
             let is_current = Some(range.epoch) == current;
             if is_current && current_waits {
                 self.catching_up = true;
@@ -257,7 +261,7 @@ impl Sender {
                 current_waits = true;
                 continue;
             };
-            let (through, batch) = self.read(&range, sent, bytes);
+            let (through, batch) = self.read(&range, sent, bytes_max);
             if batch.is_empty() {
                 continue;
             }
@@ -279,7 +283,7 @@ impl Sender {
         if sent >= range.last {
             return (sent, batch);
         }
-        let (run, after) = lock(&self.session.agent.managers).origin_of(range.epoch);
+        let (run, forked_after) = lock(&self.session.agent.managers).origin_of(range.epoch);
         let follower = match self.follower.take() {
             Some(follower) if follower.epoch == run && follower.next == sent + 1 => follower,
             _ => Follower::new(run, sent + 1),
@@ -287,7 +291,7 @@ impl Sender {
         let follower = self.follower.insert(follower);
         // Older managers expect every epoch (run of the agent) to start at record 1. If this epoch
         // starts later, send a gap record that covers the preceding sequence numbers.
-        follower.give_up(after, GapReason::Deleted, clock::wall(), &mut batch);
+        follower.give_up(forked_after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {
             log::line(format_args!("spool: {error}"));

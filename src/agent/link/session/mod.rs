@@ -140,6 +140,8 @@ impl Session {
         }
     }
 
+    /// Handles one message from the manager. Returns an error with the reason if the session must
+    /// end.
     fn handle_message(&self, message: Message) -> Result<(), String> {
         match message {
             Message::Beat { .. } => Ok(()),
@@ -298,6 +300,12 @@ impl Session {
         current.map_or(self.agent.recorder.spool.epoch, |part| part.range.epoch)
     }
 
+    /// Records that the manager has stored the records of `epoch` up to `seq`, which frees space in
+    /// the send window and the spool. The acknowledgement is ignored while the epoch's records are
+    /// still being compared with the manager's.
+    ///
+    /// Fails if the manager acknowledges an epoch that has not been resumed, or records of the
+    /// current epoch that were never sent.
     fn handle_ack(&self, epoch: Epoch, seq: u64) -> Result<(), String> {
         if lock(&self.shared).searches.contains_key(&epoch) {
             return Ok(());
@@ -320,7 +328,8 @@ impl Session {
         Ok(())
     }
 
-    /// Collects the fragments of a configuration, and applies it once the last one has arrived.
+    /// Collects the fragments of a configuration. Once the last one has arrived, applies or rejects
+    /// the configuration and queues the reply. Returns an error only if the session must end.
     fn handle_offer(&self, offer: Offer) -> Result<(), String> {
         let Offer { revision, take_over, more, leaves, text } = offer;
         if revision.owner != self.manager.id {
@@ -438,10 +447,10 @@ impl Agent {
 
     /// Applies a complete configuration, and returns the reply for the manager.
     fn configure(&self, revision: &Revision, take_over: bool, text: String) -> Message {
-        let mut settings = lock(&self.config);
+        let mut config = lock(&self.config);
         let counter = revision.counter;
         let owner = &revision.owner_name;
-        match settings.offer(revision, take_over, text) {
+        match config.offer(revision, take_over, text) {
             Ok(targets) => {
                 if let Some(targets) = targets {
                     let count = pluralize(targets.len(), "target");
@@ -450,13 +459,13 @@ impl Agent {
                         "configuration {counter} of manager {owner} applied: {count}"
                     ));
                 }
-                Message::Applied(settings.revision.clone().unwrap_or_else(|| revision.clone()))
+                Message::Applied(config.revision.clone().unwrap_or_else(|| revision.clone()))
             }
             Err(problems) => {
                 let reasons = problems.join("; ");
                 let line =
                     format!("configuration {counter} of manager {owner} rejected: {reasons}");
-                let line = settings.rejected.allow(line, REJECTED_LINES_MAX, clock::mono());
+                let line = config.rejected.allow(line, REJECTED_LINES_MAX, clock::mono());
                 line.into_iter().for_each(log::line);
                 let reported = problems.iter().take(protocol::PROBLEMS_MAX);
                 Message::Rejected {
@@ -464,7 +473,7 @@ impl Agent {
                     problems: reported
                         .map(|text| truncate(text, TEXT_LEN_MAX).to_string())
                         .collect(),
-                    current: settings.revision.clone(),
+                    current: config.revision.clone(),
                 }
             }
         }
@@ -476,12 +485,12 @@ impl Agent {
         let mut managers = lock(&self.managers);
         update(&mut managers);
         let (run, _) = managers.origin_of(epoch);
-        let floor = managers.acknowledged_by_all(run);
+        let acknowledged = managers.acknowledged_by_all(run);
         let in_flight = managers.in_flight(run);
         drop(managers);
         self.recorder.spool.set_in_flight(run, in_flight);
-        if floor > 0 {
-            self.recorder.spool.delete_through(run, floor);
+        if acknowledged > 0 {
+            self.recorder.spool.delete_through(run, acknowledged);
         }
     }
 }

@@ -226,6 +226,9 @@ impl Tracker {
         self.polled_age = Some(Duration::ZERO);
     }
 
+    /// Updates how overdue the job's check-in is at `now`. A passed deadline counts as missed only
+    /// if this process was listening both at the due time and at the deadline. Otherwise, a new
+    /// period starts.
     fn advance(&mut self, has_listener: bool, now: Moment) {
         let age = self.age(now);
         let previous_age = self.polled_age.replace(age);

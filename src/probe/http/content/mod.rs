@@ -77,7 +77,8 @@ impl<'a> TextSearch<'a> {
     }
 }
 
-/// Reads as much of the body as `check` needs. The headers must have been read.
+/// Tests the response's body against `check`, reading only as much as is needed. The headers must
+/// have been read.
 pub(super) fn examine<S: BufRead>(
     check: &HttpCheck,
     response: &mut Response<S>,
@@ -94,8 +95,8 @@ pub(super) fn examine<S: BufRead>(
     let mut required = check.body.as_deref().map(|text| TextSearch::new(text, declared.as_ref()));
     let mut forbidden =
         check.body_absent.as_deref().map(|text| TextSearch::new(text, declared.as_ref()));
-    let kept_max = if has_json { JSON_BYTES_MAX } else { DECLARATION_BYTES_MAX };
-    let mut kept = Vec::new();
+    let buffered_max = if has_json { JSON_BYTES_MAX } else { DECLARATION_BYTES_MAX };
+    let mut buffered = Vec::new();
     let mut len = 0;
 
     let mut body = response.body()?;
@@ -105,7 +106,7 @@ pub(super) fn examine<S: BufRead>(
             break;
         }
         len += piece.len();
-        kept.extend_from_slice(&piece[..piece.len().min(kept_max - kept.len())]);
+        buffered.extend_from_slice(&piece[..piece.len().min(buffered_max - buffered.len())]);
         for search in required.iter_mut().chain(&mut forbidden) {
             search.feed(piece);
         }
@@ -121,14 +122,14 @@ pub(super) fn examine<S: BufRead>(
         }
     }
 
-    let start = &kept[..kept.len().min(DECLARATION_BYTES_MAX)];
+    let start = &buffered[..buffered.len().min(DECLARATION_BYTES_MAX)];
     let charset = declared.or_else(|| Charset::from_document(start));
     let outcome = match required {
         Some(search) if !search.is_found() => {
             let text = brief_text(search.text, "\"");
             Err(down(format!("body: {text} not found in {}", pluralize(len, "byte"))))
         }
-        _ if has_json => examine_json(check, &kept, charset.as_ref()),
+        _ if has_json => examine_json(check, &buffered, charset.as_ref()),
         _ => Ok(()),
     };
     match charset {
@@ -156,6 +157,8 @@ fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), Cont
     Ok(())
 }
 
+/// Parses `body` as JSON and tests it against the check's `json` settings. The error describes the
+/// first field that doesn't match.
 fn examine_json(
     check: &HttpCheck,
     body: &[u8],
@@ -174,12 +177,12 @@ fn examine_json(
     };
 
     for field in &check.json {
-        let found = match field.find(document) {
+        let actual = match field.find(document) {
             Some(value) if field.accepts(value) => continue,
             Some(value) => describe_value(check, value),
             None => "missing".to_string(),
         };
-        return Err(down(format!("json: {} is {found}, expected {}", field.path, field.expected)));
+        return Err(down(format!("json: {} is {actual}, expected {}", field.path, field.expected)));
     }
     Ok(())
 }

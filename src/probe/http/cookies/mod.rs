@@ -53,6 +53,8 @@ impl CookieJar {
     }
 }
 
+/// Parses a `Set-Cookie` header from the response to `url`. Returns `None` if the header is
+/// malformed or too long, or names a domain for which that server may not set cookies.
 fn parse_cookie(header: &str, url: &HttpUrl) -> Option<Cookie> {
     let (name, value) = header.split(';').next()?.split_once('=')?;
     if name.trim().is_empty() || header.len() > COOKIE_BYTES_MAX {

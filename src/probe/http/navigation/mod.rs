@@ -80,6 +80,8 @@ pub(super) struct Navigation<'a> {
 }
 
 impl<'a> Navigation<'a> {
+    /// Starts at the check's own URL. The URL's host is taken from the check's `Host` header, its
+    /// `server_name` or the target's address, in that order of preference.
     pub(super) fn new(target: &'a Target, check: &'a HttpCheck) -> Navigation<'a> {
         let host_header = check.header("host").map(without_port);
         let site = host_header.or(check.server_name.as_deref());
@@ -114,7 +116,7 @@ impl<'a> Navigation<'a> {
 
     /// Returns the host and port to connect to for the current URL.
     pub(super) fn endpoint(&self) -> HostPort {
-        let own = &self.target.address;
+        let target_address = &self.target.address;
         let url = self.url();
         // If the URL's host and port match the check's `Host` header, connect to the target's own
         // address instead. Servers copy that header into their redirects, even if they don't listen
@@ -124,21 +126,21 @@ impl<'a> Navigation<'a> {
             .header("host")
             .is_some_and(|announced| announced.eq_ignore_ascii_case(&url.authority()));
         if is_announced && url.is_secure == self.start.is_secure {
-            return own.clone();
+            return target_address.clone();
         }
         let host = &url.address.host;
         let mut aliases =
-            self.own_names().into_iter().filter(|name| !is_same_host(name, &own.host));
-        if is_same_host(host, &own.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
+            self.own_names().into_iter().filter(|name| !is_same_host(name, &target_address.host));
+        if is_same_host(host, &target_address.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
             return url.address.clone();
         }
         // Behind a load balancer, a server's redirects use the site's public port, which may not be
         // the port that the server listens on. So if the URL keeps the original scheme and has its
         // default port, connect to the target's configured port instead.
         if url.is_secure == self.start.is_secure && url.has_default_port() {
-            return own.clone();
+            return target_address.clone();
         }
-        HostPort { host: own.host.clone(), port: url.address.port }
+        HostPort { host: target_address.host.clone(), port: url.address.port }
     }
 
     /// Returns the TLS handshake step for the current URL, or `None` if the URL is plain HTTP.
@@ -239,7 +241,9 @@ impl<'a> Navigation<'a> {
             && !expects_redirect
     }
 
-    /// Handles a redirect to `location`.
+    /// Handles a redirect to `location`, and stores the cookies that the response sets. Makes
+    /// `location` the current URL and returns `Next::Follow`, or finishes the check if the redirect
+    /// is invalid, is not allowed, forms a loop or exceeds the limit.
     pub(super) fn redirect(
         &mut self,
         status: u16,
@@ -320,7 +324,8 @@ impl<'a> Navigation<'a> {
     }
 
     /// Returns the result of a check that examines only the status of the final response, and not
-    /// its body.
+    /// its body. Unless the check is strict, a 401 or 403 after a redirect is assumed to be a login
+    /// page, and passes with a note.
     pub(super) fn evaluate_status(&self, status: u16) -> Verdict {
         if self.accepts(status) {
             return Ok(None);

@@ -156,17 +156,17 @@ impl<'s> ScriptRunner<'s> {
     /// Returns whether there was a match. Fails if a rejected pattern comes first.
     fn search(&mut self, expect: &Expect) -> Result<bool, Failure> {
         let searched = std::mem::replace(&mut self.searched, self.response.len());
-        let found = find_match_end(&self.response, expect, searched);
+        let match_end = find_match_end(&self.response, expect, searched);
         let rejected = find_rejected(&self.response, searched, self.mid_line, &expect.reject);
-        if let Some(at) = rejected.filter(|at| found.is_none_or(|end| *at < end)) {
+        if let Some(at) = rejected.filter(|at| match_end.is_none_or(|end| *at < end)) {
             let text = format!("got {}, which is rejected", excerpt(&self.response[at..]));
             return Err(Failure { why: FailureKind::Mismatch, text });
         }
-        if let Some(end @ 1..) = found {
+        if let Some(end @ 1..) = match_end {
             self.mid_line = self.response[end - 1] != b'\n';
             self.response.drain(..end);
         }
-        Ok(found.is_some())
+        Ok(match_end.is_some())
     }
 
     /// Handles a step that has not matched yet. Returns the deadline for reading more data, or the

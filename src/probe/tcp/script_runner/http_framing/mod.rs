@@ -213,6 +213,7 @@ impl ResponseDecoder {
                 len @ ..8 if !b"HTTP/1.".starts_with(&self.line[..len]) => {
                     self.pass_through(output)
                 }
+                // The status code is the last three bytes of a prefix such as `HTTP/1.1 200`.
                 12 => self.status = Some(parse_number(&self.line[9..]).unwrap_or_default()),
                 _ => {}
             }
@@ -238,6 +239,8 @@ impl ResponseDecoder {
         }
     }
 
+    /// Handles the blank line that ends a response's headers or trailer. Determines whether a body
+    /// follows and how it is framed (RFC 9112, section 6.3).
     fn end_head(&mut self, output: &mut Vec<u8>) {
         self.line.clear();
         if self.part == HttpPart::Trailer {
