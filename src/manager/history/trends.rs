@@ -26,7 +26,7 @@ use crate::model::maintenance::Span;
 use crate::model::metrics::Tally;
 use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::charts::{Charts, Probes, Series};
-use crate::model::{Mono, Name, NameInterner, Wall};
+use crate::model::{Mono, Name, NameInterner, Wall, millis};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::threads::{self, STACK_BYTES};
@@ -57,6 +57,17 @@ pub struct Bar {
 }
 
 impl Bar {
+    /// Creates the bar for a day of which only the probe counts were kept. The probes are assumed
+    /// to be spread evenly over the day.
+    fn estimated(probes: Probes) -> Bar {
+        let mut uptime = Uptime::default();
+        if probes.probes > 0 {
+            uptime.known_ms = millis(DAY);
+            uptime.down_ms = (millis(DAY) * u64::from(probes.lost)).div_ceil(probes.probes.into());
+        }
+        Bar { uptime, probes }
+    }
+
     pub fn merge(&mut self, other: &Bar) {
         self.uptime.merge(&other.uptime);
         self.probes.add(other.probes);
@@ -377,12 +388,8 @@ impl HistoryWindow<Charts> {
             };
             let mut bar = Bar { uptime, probes };
             if bar.probes.probes == 0 && bar.uptime.known_ms == 0 {
-                // Count each probe as one millisecond, so that the uptime is the share of
-                // successful probes.
                 if let Some(saved) = daily_counts.get(&index) {
-                    bar.uptime.known_ms = saved.probes.into();
-                    bar.uptime.down_ms = saved.lost.into();
-                    bar.probes = *saved;
+                    bar = Bar::estimated(*saved);
                 }
             }
             bars.push(bar);
@@ -498,6 +505,16 @@ mod tests {
     use crate::sys::clock::simulated as time;
     use crate::sys::files;
     use std::path::Path;
+
+    #[test]
+    fn a_day_with_only_probe_counts_weighs_as_much_as_a_measured_day() {
+        let uptime = Uptime { known_ms: millis(DAY), ..Uptime::default() };
+        let mut total = Bar { uptime, probes: Probes { probes: 1440, lost: 0 } };
+        total.merge(&Bar::estimated(Probes { probes: 1440, lost: 720 }));
+        total.merge(&Bar::estimated(Probes::default()));
+        assert_eq!(total.uptime.known_ms, 2 * millis(DAY));
+        assert_eq!(total.uptime.down_ms, millis(DAY) / 2);
+    }
 
     impl Trends {
         /// Reads all histories and returns their statistics.
