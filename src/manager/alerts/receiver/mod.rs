@@ -535,7 +535,10 @@ impl Receiver {
 
     /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&mut self, by_ms: i64) {
-        let mut times = vec![&mut self.try_at, &mut self.burst_at];
+        let mut times = vec![&mut self.burst_at];
+        if self.try_at != ATTEMPT_RUNNING {
+            times.push(&mut self.try_at);
+        }
         times.extend(&mut self.waiting_since);
         times.extend(&mut self.save_at);
         times.extend(&mut self.state.not_before);

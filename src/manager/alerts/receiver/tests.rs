@@ -836,6 +836,20 @@ fn a_successful_test_ends_the_hourly_wait() {
 }
 
 #[test]
+fn a_running_attempt_is_not_repeated_after_the_clock_is_set_back() {
+    let mut play = Play::new(rule());
+    (play.line, play.next) = (Line::Away, Retry::Hourly);
+    play.change("db down");
+    play.until(1000);
+    let test = Attempt::from(Notification { test: true, ..play.tries[0].1.clone() });
+    let receiver = &mut play.receiver;
+    assert!(receiver.begin_attempt(at(5000)).is_some());
+    receiver.move_times(-10_000);
+    receiver.record_extra_attempt(&test, &Ok(Receipt::default()), at(4990));
+    assert_eq!(receiver.begin_attempt(at(4991)), None);
+}
+
+#[test]
 fn a_rejected_message_does_not_lengthen_the_next_backoff() {
     let mut play = Play::new(rule());
     (play.line, play.next) = (Line::Away, Retry::SkipMessage);
