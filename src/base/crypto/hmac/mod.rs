@@ -29,8 +29,8 @@ pub fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
     hmac(Hash::Sha256, key, message).try_into().expect("32 bytes")
 }
 
-/// Fills `out` with key material using HKDF-Expand (RFC 5869, section 2.3). `out` must be at most
-/// 255 digests long.
+/// Fills `out` with key material using HKDF-Expand (RFC 5869, section 2.3). `prk` must be one
+/// digest long, and `out` at most 255 digests.
 pub fn hkdf_expand(hash: Hash, prk: &[u8], info: &[u8], out: &mut [u8]) {
     let mut block = Vec::new();
     for (number, chunk) in (1..=u8::MAX).zip(out.chunks_mut(prk.len())) {
