@@ -138,10 +138,9 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
         ));
     }
 
-    let anywhere = AddressFilter::default();
     let reach = match &web.options.allowed {
         Some(reach) => reach,
-        None if web.agent.recorder.has_target_at(&address) => &anywhere,
+        None if web.agent.recorder.has_target_at(&address) => &web.agent.prober.reach,
         None => {
             let text = format!("{address} is not a target of this agent; --allow permits others");
             return Err(Reply::text(403, &text));

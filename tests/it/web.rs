@@ -544,6 +544,26 @@ fn an_agent_answers_probes_as_blackbox_exporter_does() {
 }
 
 #[test]
+fn a_probe_on_request_obeys_deny_without_allow() {
+    let site = Site::new(0);
+    let deny = ["--deny", "127.0.0.0/8", "--deny", "::1/128"];
+    let listen = ["--http", "127.0.0.1:0", "--listen", "127.0.0.1:0"];
+    let mut agent = site.agent_with("attic", &[deny, listen].concat());
+    let address = agent.listening();
+    let http = http_of(&mut agent);
+    // The agent accepts a host name, because it can only check the address after a lookup.
+    let target = format!("localhost:{}", http.port());
+    let fleet = format!(
+        r#"{{"agents":[{{"name":"attic","address":"{address}"}}],"targets":["web {target}"]}}"#
+    );
+    fs::write(site.path("fleet.json"), fleet).unwrap();
+    let _manager = site.serve(&[]);
+    let probe = || get(http, &format!("/probe?target={target}"));
+    until("it is configured", || (probe().status == 200).then_some(()));
+    probe().has("\nprobe_success 0\n").has("probe_failure_reason{reason=\"local\"} 1\n");
+}
+
+#[test]
 fn every_mistake_in_a_modules_file_is_reported() {
     let site = Site::new(1);
     fs::write(site.path("m.json"), r#"{"modules":[{"nam":"x"}]}"#).unwrap();

@@ -56,7 +56,8 @@ const STACK_BYTES: usize = 64 * 1024;
 /// Runs probes on schedule and passes their results to the [`Recorder`].
 pub struct Prober {
     resolver: Resolver,
-    reach: AddressFilter,
+    /// The addresses that `--allow` and `--deny` permit.
+    pub(super) reach: AddressFilter,
     recorder: Arc<Recorder>,
     pool: Mutex<PoolState>,
     pub(super) heartbeats: Inbox,
