@@ -394,6 +394,17 @@ mod tests {
     }
 
     #[test]
+    fn removing_a_group_keeps_the_only_agent() {
+        let text = r#"{"groups":[{"name":"home","agents":["local"]}],"targets":["web h:1"]}"#;
+        let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let removed = fleet.remove_groups(&["group:home".parse().unwrap()]);
+        assert_eq!(removed, ["home".parse().unwrap()]);
+        let saved = parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(saved.probed_by(&"local".parse().unwrap()).count(), 1);
+        assert_eq!(saved.agents.len(), 1);
+    }
+
+    #[test]
     fn an_agent_that_has_left_belongs_to_no_site() {
         let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
         for (pattern, belongs) in [("group:c7", false), ("group:own", true), ("c7-*", true)] {

@@ -202,12 +202,19 @@ impl Fleet {
     /// # Errors
     ///
     /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
-    /// there is no other. In the latter case, the fleet has already been modified.
+    /// there is no other. The fleet is then left unchanged.
     pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
         let dependents = self.probed_only_by(name);
         if !dependents.is_empty() {
             let dependents = dependents.join(", ");
             return Err(format!("only {name} probes {dependents}: change their \"agents\" first"));
+        }
+        let is_only_agent =
+            matches!(&self.agents[..], [only] if only.name == *name && !only.is_implied);
+        if is_only_agent && name.as_str() == BUILT_IN {
+            return Err(format!(
+                "{name} is the only agent: let another one join first, with tcpmon-manager invite NAME"
+            ));
         }
 
         for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {
@@ -222,11 +229,6 @@ impl Fleet {
         self.agents.retain(|agent| agent.name != *name);
         let existed = self.agents.len() < count_before;
         if existed && self.agents.is_empty() {
-            if name.as_str() == BUILT_IN {
-                return Err(format!(
-                    "{name} is the only agent: let another one join first, with tcpmon-manager invite NAME"
-                ));
-            }
             self.agents.push(FleetAgent::built_in());
         }
         Ok(existed)
