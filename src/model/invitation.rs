@@ -38,7 +38,7 @@ impl FromStr for Invitation {
     /// quoting markers.
     fn from_str(text: &str) -> Result<Invitation, String> {
         let expected = "expected 'tcpmon:…', the whole line that tcpmon-manager invite prints";
-        let is_allowed = |c: &char| c.is_ascii_alphanumeric() || "[:]/._-+".contains(*c);
+        let is_allowed = |c: &char| c.is_ascii_alphanumeric() || "[:%]/._-+".contains(*c);
         let (_, line) = text.split_once(PREFIX).ok_or(expected)?;
         let line: String = line.chars().filter(is_allowed).collect();
         let parts: Vec<&str> = line.splitn(3, '/').collect();
@@ -62,7 +62,9 @@ mod tests {
         let agent: Name = "attic".parse().unwrap();
         // The base64 of this secret has slashes, which also separate the parts of the line.
         let key = Key::new(agent.clone(), [0xff; SECRET_LEN]);
-        for manager in ["10.0.0.7:65433", "[2001:db8::7]:1", "example.org:65433"] {
+        for manager in
+            ["10.0.0.7:65433", "[2001:db8::7]:1", "[fe80::7%eth0]:1", "example.org:65433"]
+        {
             let manager: HostPort = manager.parse().unwrap();
             let line =
                 Invitation { manager: manager.clone(), agent: agent.clone(), key: key.clone() }
