@@ -208,8 +208,7 @@ impl Silences {
                 note: String::new(),
             });
         }
-        // Skip expired silences, and those that were lifted before they started (`until == from`).
-        let pending = self.silences.iter().filter(|silence| silence.until > now.max(silence.from));
+        let pending = self.silences.iter().filter(|silence| !silence.is_over(now));
         entries.extend(pending.cloned());
         entries.sort_by_key(|entry| (entry.from, entry.until));
         entries
@@ -252,8 +251,8 @@ impl Silences {
     /// describes them.
     ///
     /// An existing silence for the same pattern ends when the new one starts. Once there are
-    /// `SILENCES_MAX` silences, the oldest one that ends by then is deleted, and the call fails if
-    /// there is none.
+    /// `SILENCES_MAX` silences, the oldest one that is over is deleted, and the call fails if there
+    /// is none.
     fn silence(&mut self, new: MutePeriod, now: Wall, zone: &Zone) -> Result<String> {
         for pattern in &new.targets {
             for old in &mut self.silences {
@@ -262,8 +261,7 @@ impl Silences {
                 }
             }
             if self.silences.len() == SILENCES_MAX {
-                let Some(expired) = self.silences.iter().position(|old| old.until <= new.from)
-                else {
+                let Some(expired) = self.silences.iter().position(|old| old.is_over(now)) else {
                     return Err(Error::new(format!(
                         "there can be at most {SILENCES_MAX} silences"
                     )));
@@ -304,7 +302,7 @@ impl Silences {
     /// Lifts the silences that `requested` selects, or all of them if it is `None`, and returns a
     /// confirmation. Fails without lifting any if a requested pattern selects no silence.
     fn unsilence(&mut self, requested: Option<&[Pattern]>, now: Wall) -> Result<String> {
-        let unexpired = self.silences.iter().filter(|silence| silence.until > now);
+        let unexpired = self.silences.iter().filter(|silence| !silence.is_over(now));
         let silenced: Vec<Pattern> =
             unexpired.flat_map(|silence| &silence.targets).cloned().collect();
 
@@ -315,7 +313,7 @@ impl Silences {
         }
 
         let mut lifted = Vec::new();
-        for silence in self.silences.iter_mut().filter(|silence| silence.until > now) {
+        for silence in self.silences.iter_mut().filter(|silence| !silence.is_over(now)) {
             let pattern = &silence.targets[0];
             if requested
                 .is_none_or(|all| all.iter().any(|request| selects(request, pattern, &silenced)))
@@ -352,6 +350,11 @@ fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
 }
 
 impl MutePeriod {
+    /// Returns whether the period has expired, or was lifted or replaced before it started.
+    fn is_over(&self, now: Wall) -> bool {
+        self.until <= now.max(self.from)
+    }
+
     /// Returns whether the silence is for a target or a group that was removed with
     /// `remove --with-data`.
     fn is_forgotten(&self, catalogue: &Catalogue) -> bool {

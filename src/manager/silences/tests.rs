@@ -156,6 +156,8 @@ fn a_silence_that_is_lifted_before_it_begins_is_not_listed() {
         silences.apply(&ask, &fleet, Wall(10), None).unwrap();
         assert_eq!(silences.entries(&fleet, Wall(11)).len(), listed, "{ask:?}");
     }
+    let again = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(12), None);
+    assert_eq!(again.unwrap(), "nothing is silenced");
 }
 
 #[test]
@@ -166,6 +168,11 @@ fn silences_that_are_over_make_room_for_new_ones() {
     silences.apply(&silence(&all, Wall(20)), &fleet, Wall(10), None).unwrap();
     let error = silences.apply(&silence(&["y"], Wall(20)), &fleet, Wall(19), None).unwrap_err();
     assert_eq!(error.to_string(), "there can be at most 1000 silences");
+    let mut planned = silence(&["y"], Wall(40));
+    if let SilenceRequest::Silence { from, .. } = &mut planned {
+        *from = Some(Wall(30));
+    }
+    silences.apply(&planned, &fleet, Wall(19), None).expect_err("an active silence was deleted");
     silences.apply(&silence(&["y"], Wall(30)), &fleet, Wall(20), None).unwrap();
     let newest = silences.silences[SILENCES_MAX - 1].targets[0].as_str();
     assert_eq!((silences.silences.len(), newest), (SILENCES_MAX, "y"));
