@@ -83,7 +83,8 @@ fn json_line(agent: &Agent) -> String {
             .u64("probes", load.late.count())
             .u64("skipped", load.skipped)
             .object("late_us", |o| {
-                for (key, quantile) in [("p50", 0.5), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)] {
+                for (key, quantile) in [("p50", 0.5), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)]
+                {
                     if let Some(us) = load.late.quantile(quantile) {
                         o.u64(key, us);
                     }

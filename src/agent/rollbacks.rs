@@ -76,11 +76,7 @@ impl ForkSearch {
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let last_common = acknowledged.max(range.first - 1).min(last);
-        ForkSearch {
-            last_common,
-            differs: last + 1,
-            is_forked: is_current && seq > range.last,
-        }
+        ForkSearch { last_common, differs: last + 1, is_forked: is_current && seq > range.last }
     }
 
     /// Narrows the search for the point where the agent's and the manager's records diverge, by

@@ -226,10 +226,9 @@ impl Shared {
         let message = Message::parse(channel.reader.line()).ok()?;
         let Message::Beat { status: Some(status), .. } = message else { return None };
         let empty_config_hash = protocol::content_hash(&config::agent_config_json(&[]));
-        if status
-            .revision
-            .is_some_and(|active| active.owner != self.identity.id && active.hash != empty_config_hash)
-        {
+        if status.revision.is_some_and(|active| {
+            active.owner != self.identity.id && active.hash != empty_config_hash
+        }) {
             return None;
         }
         Some(format!("agent {} {address}", channel.peer.name))

@@ -187,7 +187,8 @@ mod socket {
 
     pub fn connect(path: &Path, read_timeout: Duration) -> io::Result<Option<(TcpStream, String)>> {
         let connected = fs::symlink_metadata(path).and_then(|metadata| {
-            let socket_path = if metadata.is_file() { read_socket_path(path)? } else { path.into() };
+            let socket_path =
+                if metadata.is_file() { read_socket_path(path)? } else { path.into() };
             with_timeouts(OwnedFd::from(UnixStream::connect(socket_path)?).into(), read_timeout)
         });
         match connected {

@@ -128,7 +128,8 @@ fn run_once(
     match finding.failure {
         Some(Failure { why, text: cause }) => {
             let ip = if has_name { format!(" ({})", finding.addr.ip()) } else { String::new() };
-            sample.failure = Some(Failure { why, text: format!("{}{ip}: {cause}", error_prefix()) });
+            sample.failure =
+                Some(Failure { why, text: format!("{}{ip}: {cause}", error_prefix()) });
         }
         None => resolver.prefer_address(&target.address, finding.addr),
     }

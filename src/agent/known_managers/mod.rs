@@ -419,7 +419,8 @@ impl KnownManagers {
             [id] => return Ok(id),
             [] if self.known.is_empty() => "no such manager; none is known".to_string(),
             [] => {
-                let names: Vec<&str> = self.known.iter().map(|manager| manager.name.as_str()).collect();
+                let names: Vec<&str> =
+                    self.known.iter().map(|manager| manager.name.as_str()).collect();
                 format!("no such manager; known: {}", names.join(", "))
             }
             _ => {

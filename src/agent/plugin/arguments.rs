@@ -202,7 +202,8 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let command_line = getopt::split(&opts, words)?;
 
     let mut names = command_line.options.iter().map(|(name, _)| *name);
-    if let Some(info_option) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name)) {
+    if let Some(info_option) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name))
+    {
         if let Err(EarlyExit::Printed(text, _)) = cli::parse(&PROGRAM, vec![info_option.into()]) {
             return Ok(Invocation::Print(text));
         }

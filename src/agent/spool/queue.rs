@@ -70,7 +70,8 @@ impl Queue {
         }
         let unwritten_before = self.unwritten_bytes();
         self.write(span, at, body);
-        let has_filled_batch = unwritten_before < BATCH_BYTES && self.unwritten_bytes() >= BATCH_BYTES;
+        let has_filled_batch =
+            unwritten_before < BATCH_BYTES && self.unwritten_bytes() >= BATCH_BYTES;
         (self.last, unwritten_before == 0 || has_filled_batch)
     }
 

@@ -22,8 +22,11 @@ pub fn table<const N: usize>(titles: [&str; N], rows: &[[String; N]]) -> String 
         let align_right = column > 0 && lines[1..].iter().all(|line| is_number(&line[column]));
         for (out, cell) in out.iter_mut().zip(lines.iter().map(|line| &line[column])) {
             let padding = " ".repeat(width - text::width(cell));
-            *out +=
-                &if align_right { format!("{padding}{cell}  ") } else { format!("{cell}{padding}  ") };
+            *out += &if align_right {
+                format!("{padding}{cell}  ")
+            } else {
+                format!("{cell}{padding}  ")
+            };
         }
     }
     out.iter().map(|line| format!("{}\n", line.trim_end())).collect()

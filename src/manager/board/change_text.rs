@@ -54,7 +54,8 @@ impl Board {
             Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change, now),
             Some(SubjectIndex::Certificate(target)) => {
                 let zone = self.zone_of(SubjectIndex::Certificate(target));
-                let status = self.certificate(target).map(|certificate| describe(certificate, now, zone));
+                let status =
+                    self.certificate(target).map(|certificate| describe(certificate, now, zone));
                 format!("certificate of {name} {}", status.unwrap_or_default())
             }
             Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
@@ -136,7 +137,8 @@ impl Board {
                 link.and_then(|link| link.problems().next()).unwrap_or_default()
             }
             (_, Condition::UplinkDown) => {
-                let restored = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
+                let restored =
+                    if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
                 let causes = self.describe_site_outage(agent, change, now).unwrap_or_default();
                 with_cause(&format!("has its {restored} again{suffix}"), &causes)
             }

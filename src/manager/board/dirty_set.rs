@@ -171,7 +171,8 @@ impl Board {
             self.dirty.targets.insert(target);
         }
         let warning_days = self.plan.targets[target].rules.now.cert_days;
-        let next_warning_at = self.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
+        let next_warning_at =
+            self.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
         self.set_timer(target, next_warning_at.into_iter().chain(partial_outage_at).min());
     }
 
@@ -179,7 +180,8 @@ impl Board {
     /// otherwise.
     fn update_failing(&mut self, target: TargetNo) {
         let target_state = &self.targets[target];
-        let conditions = [target_state.announced, target_state.certificate, target_state.partial_outage];
+        let conditions =
+            [target_state.announced, target_state.certificate, target_state.partial_outage];
         if conditions.into_iter().flatten().all(TimedCondition::is_fine) {
             self.dirty.failing.remove(&target);
         } else {
@@ -227,7 +229,8 @@ impl Board {
     /// Updates which targets and agents are muted, if the active silences or maintenance windows
     /// have changed.
     fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
-        let active = muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
+        let active =
+            muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
         if self.dirty.muted.as_ref() != Some(&active) {
             self.dirty.muted = Some(active);
             for target in TargetNo::all(&self.targets) {
@@ -266,6 +269,10 @@ impl Board {
         let before = capture_state(self);
         self.mark_all_dirty();
         self.run_round(now, muted);
-        assert_eq!(capture_state(self), before, "the incremental update differs from a full evaluation");
+        assert_eq!(
+            capture_state(self),
+            before,
+            "the incremental update differs from a full evaluation"
+        );
     }
 }

@@ -265,7 +265,8 @@ impl Board {
         let target_state = &self.targets[target];
         let mut unrecorded = self.timelines.target(target).outages();
         // An outage that ends at `Wall(u64::MAX)` is still ongoing.
-        unrecorded.retain(|outage| outage.until < Wall(u64::MAX) && !target_state.has_recorded(outage));
+        unrecorded
+            .retain(|outage| outage.until < Wall(u64::MAX) && !target_state.has_recorded(outage));
         let (certain, pending): (Vec<Span>, Vec<Span>) =
             unrecorded.into_iter().partition(|outage| self.is_certain(target, outage, now));
         for outage in certain {

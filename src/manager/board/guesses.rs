@@ -144,12 +144,15 @@ impl Board {
             for other in self.plan.rows_of(self.plan.target_of(own_row)) {
                 let row = &self.rows[other];
                 if row.last_seen >= Some(since) {
-                    let counts = if is_lost(row) { &mut failing_counts } else { &mut reached_counts };
+                    let counts =
+                        if is_lost(row) { &mut failing_counts } else { &mut reached_counts };
                     counts[self.plan.agents[other]] += 1;
                 }
             }
         }
-        self.witnesses(index).any(|other| failing_counts[other] >= SHARED_MIN && failing_counts[other] > reached_counts[other])
+        self.witnesses(index).any(|other| {
+            failing_counts[other] >= SHARED_MIN && failing_counts[other] > reached_counts[other]
+        })
     }
 }
 

@@ -71,7 +71,8 @@ impl Board {
         now: Wall,
     ) {
         let agents = std::mem::take(&mut self.agents).into_iter();
-        let mut agents: HashMap<Name, LiveAgent> = agents.map(|agent_state| (agent_state.name.clone(), agent_state)).collect();
+        let mut agents: HashMap<Name, LiveAgent> =
+            agents.map(|agent_state| (agent_state.name.clone(), agent_state)).collect();
         for FleetAgent { name, .. } in &fleet.agents {
             let old_agent = agents.remove(name).unwrap_or_default();
             let mut agent =

@@ -59,7 +59,8 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     // name only some of them. Assume that any selected target with a host name could be among the
     // rest.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
-    let with_host_name = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
+    let with_host_name =
+        selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(with_host_name.count() as u64);
 

@@ -195,7 +195,10 @@ impl Board {
         let is_confirmed = self.plan.rows_of(target).any(|row| self.rows[row].reported);
         if target_state.muted.is_some() {
             Visibility::Muted
-        } else if is_confirmed && target_state.lost_at.is_none() && target_state.visible_at > Wall(0) {
+        } else if is_confirmed
+            && target_state.lost_at.is_none()
+            && target_state.visible_at > Wall(0)
+        {
             Visibility::Visible(target_state.visible_at)
         } else {
             Visibility::Lost

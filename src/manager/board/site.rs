@@ -279,8 +279,9 @@ impl Board {
         if change.was.condition == Condition::UplinkDown {
             // The message already says that the network was down, so add a cause only if the agent
             // measured it rather than guessed it.
-            outages
-                .retain(|outage| outage.evidence.is_some_and(|evidence| evidence != PathEvidence::Guess));
+            outages.retain(|outage| {
+                outage.evidence.is_some_and(|evidence| evidence != PathEvidence::Guess)
+            });
         }
         describe_causes(&outages)
     }

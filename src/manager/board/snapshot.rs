@@ -188,10 +188,12 @@ impl<'a> TargetStatus<'a> {
     pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
-        let latest_row = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
+        let latest_row =
+            rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
         // Don't show an error if the target's overall state is up or slow. In those states, a
         // failure of the latest probe is an isolated one.
-        let failed_row = if matches!(overall.state, State::Up | State::Slow) { None } else { latest_row };
+        let failed_row =
+            if matches!(overall.state, State::Up | State::Slow) { None } else { latest_row };
         Some(TargetStatus {
             name: target,
             address,

@@ -150,7 +150,9 @@ impl Shared {
             // Shrink the oldest history first. An agent has several histories if its machine was
             // replaced.
             let oldest_first = replay::histories(self.data())?;
-            usage.histories.sort_by_key(|id| oldest_first.iter().position(|(_, other_id, _)| other_id == id));
+            usage
+                .histories
+                .sort_by_key(|id| oldest_first.iter().position(|(_, other_id, _)| other_id == id));
         }
         for id in &usage.histories {
             if self.compact_oldest(*id)? {

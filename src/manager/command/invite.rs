@@ -206,7 +206,9 @@ fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
     if agent_names().any(|other| other == name) {
         return Ok(());
     }
-    if let Some(other) = agent_names().find(|other| other.as_str().eq_ignore_ascii_case(name.as_str())) {
+    if let Some(other) =
+        agent_names().find(|other| other.as_str().eq_ignore_ascii_case(name.as_str()))
+    {
         return Err(Error::new(format!(
             "{name} differs from the agent {other} only in case: choose another name, or invite {other} to replace its machine"
         )));

@@ -215,7 +215,9 @@ fn selected_status(
     }
 
     let selection = silences::select_part(&[selector.to_string()], &core.fleet())?;
-    snapshot.rows.retain(|row| selection.has_target(&row.target) && selection.has_agent(&row.agent));
+    snapshot
+        .rows
+        .retain(|row| selection.has_target(&row.target) && selection.has_agent(&row.agent));
     snapshot.agents.retain(|agent| selection.has_agent(&agent.name));
     snapshot.invited.retain(|(agent, _)| selection.has_agent(agent));
     Ok(tables(&snapshot, &[], &[], columns))

@@ -166,7 +166,8 @@ fn grace_period_end(cause: Blindness, evidence: &Evidence) -> Wall {
             evidence.lost_at.max(next_probe).after(RESULT_GRACE)
         }
         Blindness::NoNetwork | Blindness::Undecided => {
-            let decision_time = evidence.interval.saturating_mul(evidence.down_after) + evidence.timeout;
+            let decision_time =
+                evidence.interval.saturating_mul(evidence.down_after) + evidence.timeout;
             let from = evidence.lost_at.max(evidence.started_at).max(evidence.resumed_at);
             from.after(decision_time + RESULT_GRACE)
         }

@@ -147,7 +147,12 @@ fn row_updater<'w, C: ResultAccumulator>(
             // requested time window.
             None if at >= scope.window.until && !is_migrated => return,
             None => {
-                let row = HistoricalRow::new(scope, catalogue_target, matcher.assigned(catalogue_target), scheduled_from);
+                let row = HistoricalRow::new(
+                    scope,
+                    catalogue_target,
+                    matcher.assigned(catalogue_target),
+                    scheduled_from,
+                );
                 rows.entry(catalogue_target.label.clone()).or_insert(Box::new(row))
             }
         };
@@ -253,7 +258,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     /// `max_causes` entries are kept.
     fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
         let Some((State::Down, since)) = self.timeline.decided() else { return };
-        let mut outage_causes = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
+        let mut outage_causes =
+            self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
 
         // Date an outage's first cause at the start of the outage, and any further cause at the
         // latest probe. The cause can change if, for example, the agent's network recovers while

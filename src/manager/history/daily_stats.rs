@@ -156,7 +156,12 @@ impl DailyStats {
     /// Returns a target's state changes, taken from the saved statistics before `from` and from
     /// `replayed` afterwards. `replayed` is computed from the stored records, which may be
     /// incomplete before `from`.
-    pub fn timeline(&self, target: &Name, replayed: &[StateChange], from: Wall) -> Vec<StateChange> {
+    pub fn timeline(
+        &self,
+        target: &Name,
+        replayed: &[StateChange],
+        from: Wall,
+    ) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return replayed.to_vec() };
         let splice_at = from.min(until);

@@ -201,10 +201,12 @@ impl Trends {
             return;
         }
         let fleet = core.fleet();
-        trend_data.counters
+        trend_data
+            .counters
             .rows
             .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
-        let daily_stats = trend_data.past.long_term_stats(core.now()).with_current_labels(&fleet.catalogue());
+        let daily_stats =
+            trend_data.past.long_term_stats(core.now()).with_current_labels(&fleet.catalogue());
         trend_data.past.connections.extend(core.site_contexts(core.now()));
         let sites = trend_data.past.sites_to_save(core.now());
         let counters = trend_data.counters.clone();
@@ -370,7 +372,8 @@ impl HistoryWindow<Charts> {
         selection: &Selection,
     ) -> Vec<Bar> {
         let has_saved_days = by == Series::Days && agent.is_none();
-        let daily_counts = if has_saved_days { self.days(target, now, selection) } else { Days::new() };
+        let daily_counts =
+            if has_saved_days { self.days(target, now, selection) } else { Days::new() };
         let bar_ms = by.size().0;
         let first_index = by.begins(now).0 / bar_ms;
         // Look up the state changes and the target's settings once, rather than for each of up to

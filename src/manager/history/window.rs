@@ -364,7 +364,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         };
         let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
 
-        let oldest_record_times = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
+        let oldest_record_times =
+            self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
         let complete_from = oldest_record_times.copied().fold(self.scope.read.from, Wall::max);
         let selected = self.selected_spans(target, selection);
         if agent.is_some() || since >= complete_from {
@@ -476,7 +477,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             }
         }
         let first = spans.iter().map(|span| span.from).fold(catalogue.started(), Wall::min);
-        spans.extend(catalogue_target.lifetime().within(Span { from: first.max(window.from), ..window }));
+        spans.extend(
+            catalogue_target.lifetime().within(Span { from: first.max(window.from), ..window }),
+        );
         Spans::new(spans).intersection(&selection.spans_of(catalogue_target))
     }
 
@@ -506,7 +509,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
         down_spans.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
         down_spans.truncate(limit);
-        down_spans.into_iter()
+        down_spans
+            .into_iter()
             .map(|(outage, target)| self.describe_outage(outage, target, window, selection))
             .collect()
     }
@@ -616,7 +620,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// agent has been removed, or if an outage of the manager's own network explains it.
     fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
         let mut context = self.connections.get(agent).cloned().unwrap_or_default();
-        let fleet_index = self.fleet.agents.iter().position(|fleet_agent| fleet_agent.name == *agent).map(AgentNo);
+        let fleet_index = self
+            .fleet
+            .agents
+            .iter()
+            .position(|fleet_agent| fleet_agent.name == *agent)
+            .map(AgentNo);
         let agent_no = fleet_index.or_else(|| {
             let row = self.rows.iter().position(|row| row.agent == *agent)?;
             Some(self.plan.agents[row])

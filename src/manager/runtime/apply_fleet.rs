@@ -103,7 +103,8 @@ impl Core {
     ) -> Result<Arc<Link>> {
         let name = &agent.name;
         let join_key_path = invitations::key_file_of(self.data(), agent);
-        let path = join_key_path.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
+        let path =
+            join_key_path.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
         let holder = KeyHolder::ManagerOf(name.clone());
         let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
 
@@ -227,7 +228,8 @@ impl Core {
     /// Reloads the fleet file if it has changed. A failed load is always retried, because the cause
     /// may be in a file that the fleet file refers to.
     pub(super) fn reload_if_changed(self: &Arc<Core>) {
-        let FleetFile { path: Some(path), stamp: previous_stamp, error, .. } = lock(&self.file).clone()
+        let FleetFile { path: Some(path), stamp: previous_stamp, error, .. } =
+            lock(&self.file).clone()
         else {
             return;
         };

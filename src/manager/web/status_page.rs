@@ -343,8 +343,7 @@ fn matrix_row(view: &View, row: &MatrixRow<'_>) -> String {
     let name = target_link(row.target);
     let class = row.class;
     let cells: String = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
-    let duration =
-        row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
+    let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
     let fault = if view.is_public() { "" } else { &row.fault };
     format!(
         "<tr class=\"{class}\"><th scope=\"row\">{name}</th>{cells}<td>{duration}</td><td>{fault}</td></tr>"

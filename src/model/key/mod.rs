@@ -219,7 +219,8 @@ pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
         if line.is_empty() {
             continue;
         }
-        let key: Key = line.parse().map_err(|text: String| format!("line {line_number}: {text}"))?;
+        let key: Key =
+            line.parse().map_err(|text: String| format!("line {line_number}: {text}"))?;
         if keys.iter().any(|other| other.id() == key.id()) {
             return Err(format!("line {line_number}: the same key again"));
         }

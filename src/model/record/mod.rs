@@ -373,7 +373,8 @@ fn parse_json(line: &[u8], parse_name: &mut NameParser<'_>) -> Result<Record, St
     let at = Wall(at_most("at", read_member(&fields, "at")?, Wall::LAST.0)?);
 
     let is_event = fields.iter().any(|field| field.key == "event");
-    let body = if is_event { parse_event(&record)? } else { parse_result(at, &fields, parse_name)? };
+    let body =
+        if is_event { parse_event(&record)? } else { parse_result(at, &fields, parse_name)? };
     if body.first().is_some_and(|first| first == 0 || first > seq) {
         return Err("invalid sequence number range".to_string());
     }

@@ -153,7 +153,9 @@ impl GracefulClose {
     pub fn record_sent(&mut self, bytes: &[u8]) {
         self.has_sent = true;
         match &mut self.protocol {
-            Protocol::Lines(line_protocol) if !contains_ignoring_case(bytes, line_protocol.verb) => {
+            Protocol::Lines(line_protocol)
+                if !contains_ignoring_case(bytes, line_protocol.verb) =>
+            {
                 self.received.clear();
             }
             Protocol::MySql(server) => server.record_sent(),

@@ -46,7 +46,8 @@ impl Access {
         let is_public = args.flag("--http-public");
         let token_file = args.get("--http-token-file").map(PathBuf::from);
         let Some(listen) = args.parsed("--http", listen::parse_address)? else {
-            let dependent = ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
+            let dependent =
+                ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
             return match dependent {
                 Some(option) => Err(EarlyExit::Usage(format!("{option}: requires --http"))),
                 None => Ok(None),

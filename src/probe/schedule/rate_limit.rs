@@ -254,7 +254,8 @@ impl Ports {
         port.failures = port.failures.saturating_add(1);
         if port.failures == 1 {
             port.failing_since = now;
-            port.seems_limited = load.is_fast() && !port.is_unlimited && recent_connections >= CONNECTIONS_MAX;
+            port.seems_limited =
+                load.is_fast() && !port.is_unlimited && recent_connections >= CONNECTIONS_MAX;
         }
         if !port.seems_limited || port.failures != FAILURES_MIN || now < port.paced_until {
             return false;

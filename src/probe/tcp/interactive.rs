@@ -76,12 +76,7 @@ impl InteractiveConnection {
             Failure { why, text: format!("connect to {path}: {cause}") }
         })?;
         let connection = Connection::new(TimedStream::new(stream, until));
-        Ok(InteractiveConnection {
-            connection,
-            peer: None,
-            slow: None,
-            paused: Duration::ZERO,
-        })
+        Ok(InteractiveConnection { connection, peer: None, slow: None, paused: Duration::ZERO })
     }
 
     /// Ends the session within `timeout`, and closes the connection.

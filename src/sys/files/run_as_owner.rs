@@ -139,7 +139,8 @@ impl Owner {
                 Err(error) => return error,
             }
         }
-        let entered_dir = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
+        let entered_dir =
+            std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
         let error = match entered_dir {
             // Fail if we ended up in a different directory, which means that the owner of
             // `self.dir` has replaced that directory with a symlink.

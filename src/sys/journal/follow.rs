@@ -160,7 +160,8 @@ impl Follower {
                 }
             }
         };
-        let is_oldest = locked_index.epoch(self.epoch).is_some_and(|e| e.first() == preceding_seq + 1);
+        let is_oldest =
+            locked_index.epoch(self.epoch).is_some_and(|e| e.first() == preceding_seq + 1);
         drop(locked_index);
         // Segments are deleted oldest first, so records that are missing anywhere else were lost to
         // damage.

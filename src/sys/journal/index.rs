@@ -161,7 +161,9 @@ impl Index {
                 Depth::Everything => None,
             };
             let path = dir.join(&file.name);
-            if let Some((segment, totals)) = read_segment(&path, header_from_name, until, &mut warnings)? {
+            if let Some((segment, totals)) =
+                read_segment(&path, header_from_name, until, &mut warnings)?
+            {
                 // Take the record counts from the segment that reaches the highest sequence number.
                 // Segments can overlap after a failed fsync, so that may not be the newest one.
                 let reaches_furthest = epoch_index.is_none_or(|e| e.last() <= segment.last);
@@ -229,16 +231,17 @@ impl Index {
     pub fn add(&mut self, segment: Segment) {
         let base = segment.base;
         let SegmentHeader { epoch, order, .. } = base;
-        let position =
-            self.epochs.iter().rposition(|e| e.epoch == epoch).unwrap_or_else(|| {
-                let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
-                let new = EpochIndex { epoch, order, segments: Vec::new(), totals: base.totals };
-                self.epochs.insert(position, new);
-                position
-            });
+        let position = self.epochs.iter().rposition(|e| e.epoch == epoch).unwrap_or_else(|| {
+            let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
+            let new = EpochIndex { epoch, order, segments: Vec::new(), totals: base.totals };
+            self.epochs.insert(position, new);
+            position
+        });
         let epoch_index = &mut self.epochs[position];
         let first_superseded = epoch_index.segments.partition_point(|s| s.base.last < base.last);
-        for old in epoch_index.segments.drain(first_superseded..).filter(|old| old.path != segment.path) {
+        for old in
+            epoch_index.segments.drain(first_superseded..).filter(|old| old.path != segment.path)
+        {
             // Ignore errors: a leftover file only contains duplicate records, which readers skip.
             let _ = remove(&old.path);
         }
@@ -297,7 +300,8 @@ impl Index {
     ) -> Result<()> {
         let segments = self.epoch(epoch).map_or(&[][..], |epoch_index| &epoch_index.segments);
         let removable_count = segments.len().saturating_sub(usize::from(live == Some(epoch)));
-        let ended = segments[..removable_count].iter().take_while(|segment| segment.last <= through);
+        let ended =
+            segments[..removable_count].iter().take_while(|segment| segment.last <= through);
         for path in ended.map(|segment| segment.path.clone()).collect::<Vec<_>>() {
             remove(&path)?;
             self.forget(&path);
@@ -413,7 +417,11 @@ fn read_segment(
     let mut scanner = Scanner::open(path, first)?;
     let metadata = disk::metadata(path).context(|| format!("stat {}", path.display()))?;
     let base = match scanner.base() {
-        Some(base) if base.epoch == header_from_name.epoch && base.last == header_from_name.last => base,
+        Some(base)
+            if base.epoch == header_from_name.epoch && base.last == header_from_name.last =>
+        {
+            base
+        }
         _ => {
             scanner = Scanner::open(path, first)?;
             if matches!(scanner.item()?, Item::End) {

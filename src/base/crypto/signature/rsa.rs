@@ -66,8 +66,8 @@ fn is_pss(hash: Hash, digest: &[u8], encoded: &[u8], modulus_bits: usize) -> boo
     let mut data: Vec<u8> = masked.iter().zip(mask).map(|(byte, mask)| byte ^ mask).collect();
     let unused_bits = 8 * encoded.len() + 1 - modulus_bits;
     data[0] &= 0xff >> unused_bits;
-    let has_zero_prefix =
-        strip_leading_zeros(leading_byte).is_empty() && masked[0].leading_zeros() as usize >= unused_bits;
+    let has_zero_prefix = strip_leading_zeros(leading_byte).is_empty()
+        && masked[0].leading_zeros() as usize >= unused_bits;
     let [1, salt @ ..] = strip_leading_zeros(&data) else { return false };
     let expected = hash.digest(&[&[0; 8], digest, salt].concat());
     has_zero_prefix && salt.len() == digest.len() && trailer == [0xbc] && expected == seed

@@ -155,8 +155,14 @@ impl Receiver {
     pub fn new(rule: AlertRule, selection: Selection, state: ReceiverState) -> Receiver {
         let try_at = state.not_before.unwrap_or_default();
         let is_failure_past = state.failing.is_some() && state.in_flight.is_none();
-        let mut receiver =
-            Receiver { rule, part: selection, state, try_at, is_failure_past, ..Receiver::default() };
+        let mut receiver = Receiver {
+            rule,
+            part: selection,
+            state,
+            try_at,
+            is_failure_past,
+            ..Receiver::default()
+        };
         receiver.forget_former_recipients();
         receiver
     }
@@ -273,7 +279,8 @@ impl Receiver {
             let is_explained = match spot.cause {
                 // Failures without a quorum are no news if the target was reported as down.
                 Blindness::NoQuorum => {
-                    self.reported_condition(&Subject::Target(spot.target.clone())) == Condition::Down
+                    self.reported_condition(&Subject::Target(spot.target.clone()))
+                        == Condition::Down
                 }
                 _ => may_see_agent && spot.is_explained,
             };
@@ -304,8 +311,10 @@ impl Receiver {
             let subject = Subject::Coverage(agent.clone());
             let notified = self.last_certain_notification(&subject, current, observer.now);
             if review.has_news() || self.is_news(notified, current, observer.now) {
-                changes
-                    .push((Change::new(subject, notified.fact(), current), review.text(agent, observer)));
+                changes.push((
+                    Change::new(subject, notified.fact(), current),
+                    review.text(agent, observer),
+                ));
             }
         }
         changes
@@ -381,8 +390,8 @@ impl Receiver {
         finished_outages: &[AlertEvent],
         now: Wall,
     ) -> bool {
-        let has_non_watchdog_events =
-            !finished_outages.is_empty() || differences.iter().any(|change| change.on != EventKind::Alive);
+        let has_non_watchdog_events = !finished_outages.is_empty()
+            || differences.iter().any(|change| change.on != EventKind::Alive);
         if self.rule.on == [EventKind::Alive] || !has_non_watchdog_events {
             return false;
         }
@@ -435,7 +444,9 @@ impl Receiver {
             let was_start_reported = notified.is_some_and(|notified| {
                 notified.condition == Condition::Down && span.contains(&notified.since)
             });
-            (is_long || was_start_reported) && self.wants(EventKind::Down) && self.concerns(&outage.subject)
+            (is_long || was_start_reported)
+                && self.wants(EventKind::Down)
+                && self.concerns(&outage.subject)
         });
         outages
     }
@@ -459,8 +470,9 @@ impl Receiver {
             (change.was.condition == change.is.condition, change.is.condition)
         });
         let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
-        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) =
-            differences.into_iter().partition(|change| self.wants(change.on) || closes_incident(change));
+        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) = differences
+            .into_iter()
+            .partition(|change| self.wants(change.on) || closes_incident(change));
         // Leave any changes beyond the limit for the next message.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
@@ -478,12 +490,13 @@ impl Receiver {
                 event.text = text;
             }
             event.agents.retain(|view| self.part.has_agent(&view.name));
-            event.text = self
-                .part
-                .redact(&event.text, |name| name != event.subject.name() && source.has_target(name));
+            event.text = self.part.redact(&event.text, |name| {
+                name != event.subject.name() && source.has_target(name)
+            });
         }
         for change in unwanted {
-            let thread = self.state.notified.get(&change.subject).and_then(|notified| notified.thread);
+            let thread =
+                self.state.notified.get(&change.subject).and_then(|notified| notified.thread);
             self.set_notified(
                 &change.subject,
                 Notified { thread, ..Notified::new(change.is, now) },
@@ -510,7 +523,10 @@ impl Receiver {
         // If the receiver already knows of this target's or agent's latest outage, it will get a
         // normal recovery event. In that case, don't list that outage or any earlier ones
         // separately.
-        let last = finished_outages.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
+        let last = finished_outages
+            .iter()
+            .rfind(|other| other.subject == outage.subject)
+            .unwrap_or(outage);
         let knows_outage = notified.condition == Condition::Down && !notified.unsure;
         !knows_outage || notified.at < last.began()
     }
@@ -660,8 +676,9 @@ impl Receiver {
             if reported.condition != self.reported_condition(&subject) {
                 let previous = self.state.notified.get(&subject).copied();
                 // Conditions are ordered from most to least severe.
-                let worse =
-                    previous.filter(|previous| previous.condition < reported.condition).unwrap_or(reported);
+                let worse = previous
+                    .filter(|previous| previous.condition < reported.condition)
+                    .unwrap_or(reported);
                 self.state.notified.insert(subject, Notified { unsure: true, ..worse });
             }
         }
@@ -793,7 +810,8 @@ impl Receiver {
         // Use `last_outage` only if the receiver was last told that the target is
         // down, and the outage ended after the start of that reported downtime.
         let knows_outage = notified.condition == Condition::Down;
-        let reported_outage = last_outage.filter(|outage| knows_outage && outage.is.since > notified.since);
+        let reported_outage =
+            last_outage.filter(|outage| knows_outage && outage.is.since > notified.since);
         let (was, is) = match reported_outage {
             // The target or agent is healthy now, so report the end of `outage`. This is its most
             // recent outage, so any later failure must have been too short to count as one.
@@ -813,7 +831,12 @@ impl Receiver {
     ///
     /// If that notification reported the current condition, `is`, but may have been lost, returns a
     /// `Fine` notification instead. This causes an ongoing problem to be reported again.
-    fn last_certain_notification(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
+    fn last_certain_notification(
+        &self,
+        subject: &Subject,
+        is: TimedCondition,
+        now: Wall,
+    ) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
         known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))

@@ -119,7 +119,8 @@ impl Receiver {
         }
         let mut log_lines = Vec::new();
         for refused in &receipt.refused {
-            if !self.refused_recipients().iter().any(|previous| previous.address == refused.address) {
+            if !self.refused_recipients().iter().any(|previous| previous.address == refused.address)
+            {
                 log_lines.push(format!("alert {}: {refused}", self.rule.name));
             }
         }

@@ -93,7 +93,11 @@ pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Res
         for receiver in names {
             let current_messages = baseline.sent.remove(&receiver);
             let candidate_messages = trial.sent.remove(&receiver);
-            receivers.push(ReceiverComparison { receiver, current: current_messages, candidate: candidate_messages });
+            receivers.push(ReceiverComparison {
+                receiver,
+                current: current_messages,
+                candidate: candidate_messages,
+            });
         }
         Ok(Rehearsal { window, first_arrival: baseline.first_arrival, receivers })
     })

@@ -167,7 +167,12 @@ impl FleetTimelines {
 
     /// Returns the outages of the target `parent` within `era`, the period in which another target
     /// was configured to depend on it.
-    fn parent_outages(&self, layout: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
+    fn parent_outages(
+        &self,
+        layout: &FleetLayout,
+        parent: TargetNo,
+        era: Span,
+    ) -> Vec<Suppression> {
         let rules = &layout.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
         all.into_iter().filter_map(|outage| outage.within(era)).collect()

@@ -109,7 +109,9 @@ impl Health {
         let previous = self.decided;
         let since = previous.map_or(since, |(_, began)| since.max(began));
         self.decided = Some((new_state, since));
-        if previous.is_some_and(|(old_state, _)| old_state.is_responding() != new_state.is_responding()) {
+        if previous
+            .is_some_and(|(old_state, _)| old_state.is_responding() != new_state.is_responding())
+        {
             self.recent.clear();
         }
     }

@@ -137,7 +137,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             let Silence { distance: failed_distance, began: failed_began, .. } = waiting.silence;
             waiting.is_open() && failed_distance <= distance && failed_began <= began
         };
-        let first_failures = self.waiting.iter().filter(|waiting| is_affected(waiting) && !waiting.is_next);
+        let first_failures =
+            self.waiting.iter().filter(|waiting| is_affected(waiting) && !waiting.is_next);
         let is_doubtful = was_down || hosts(first_failures) >= HOSTS_MIN;
         for waiting in self.waiting.iter_mut().filter(|waiting| is_affected(waiting)) {
             waiting.is_doubted = is_doubtful && !waiting.is_next;
@@ -193,7 +194,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         for distance in AddressScope::ALL {
             let is_pending = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
             let pending = self.waiting.iter().filter(|waiting| is_pending(waiting));
-            let Some(first_began) = pending.clone().map(|waiting| waiting.silence.began).min() else {
+            let Some(first_began) = pending.clone().map(|waiting| waiting.silence.began).min()
+            else {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first_began) {
@@ -205,7 +207,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             if is_late || !may_answer(distance) {
                 let network_works = hosts(pending) < HOSTS_MIN;
                 let affected_routes = &mut self.ways[distance as usize..];
-                affected_routes.iter_mut().for_each(|route| route.fails = (!network_works).then_some(first_began));
+                affected_routes
+                    .iter_mut()
+                    .for_each(|route| route.fails = (!network_works).then_some(first_began));
                 let pending = self.waiting.iter_mut().filter(|waiting| is_pending(waiting));
                 pending.for_each(|waiting| waiting.worked = Some(network_works));
             }

@@ -105,7 +105,10 @@ impl<'w> Accountant<'w> {
         let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
         let excluded_in_advance = excluding
             .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
-        let excluded_afterwards = scoped.excluded.intersection(periods).without(&Spans::new(excluded_in_advance.collect()));
+        let excluded_afterwards = scoped
+            .excluded
+            .intersection(periods)
+            .without(&Spans::new(excluded_in_advance.collect()));
         stats.excluded_afterwards_ms += excluded_afterwards.total_ms();
         stats
     }
@@ -186,7 +189,11 @@ impl<'w> Accountant<'w> {
         }
         explanations.extend([
             explanation(UnobservedCause::Agent, stopped.clone(), None),
-            explanation(UnobservedCause::Agent, widened(&unexplained_outages, margin), Some(State::Stale)),
+            explanation(
+                UnobservedCause::Agent,
+                widened(&unexplained_outages, margin),
+                Some(State::Stale),
+            ),
             explanation(UnobservedCause::Agent, widened(&stopped, margin), Some(State::Stale)),
         ]);
         explanations
@@ -267,7 +274,8 @@ impl<'w> Accountant<'w> {
                 continue;
             }
             let assigned = self.past.expected_from(target, agent);
-            let Some(last_assignment) = assigned.iter().filter_map(|span| span.overlap(window)).next_back()
+            let Some(last_assignment) =
+                assigned.iter().filter_map(|span| span.overlap(window)).next_back()
             else {
                 continue;
             };
@@ -278,7 +286,8 @@ impl<'w> Accountant<'w> {
             let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
             let is_complete = last_probe.max() >= Some(last_assignment.until)
                 || delivered_until >= Some(last_assignment.until.after(STORED_WITHIN))
-                || (last_assignment.until < window.until && delivered_until >= Some(last_assignment.until));
+                || (last_assignment.until < window.until
+                    && delivered_until >= Some(last_assignment.until));
             if !is_complete {
                 pending.push(PendingAgent { name: agent.clone(), delivered_until });
             }
@@ -341,7 +350,8 @@ impl<'w> Accountant<'w> {
 /// maintenance. To avoid that, the time before the edit is left out if `earlier` already covers all
 /// of it.
 fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
-    let Some(retroactive) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
+    let Some(retroactive) = period.span.overlap(Span { from: Wall(0), until: period.entered })
+    else {
         return Some(period.span);
     };
     let alike = earlier

@@ -14,7 +14,9 @@ impl Report {
         document(|o| {
             o.field("since", &self.since).field("until", &self.until);
             o.objects("targets", &self.targets, |o, target| self.write_target(o, target));
-            o.objects("groups", &self.groups, |o, (name, totals)| self.write_totals(o, name, totals));
+            o.objects("groups", &self.groups, |o, (name, totals)| {
+                self.write_totals(o, name, totals)
+            });
             o.objects("tags", &self.tags, |o, (name, totals)| self.write_totals(o, name, totals));
             o.objects("sites", &self.sites, |o, site| {
                 site.write(o);

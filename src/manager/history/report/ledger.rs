@@ -176,7 +176,9 @@ fn classify_moment(at: Wall, changes: &[StateChange], explanations: &[Explanatio
                 explanation.state.is_none_or(|required| required == state)
                     && explanation.periods.contains(at)
             });
-            TimeUse::Unobserved(matching.map_or(UnobservedCause::Uncheckable, |matching| matching.cause))
+            TimeUse::Unobserved(
+                matching.map_or(UnobservedCause::Uncheckable, |matching| matching.cause),
+            )
         }
     }
 }

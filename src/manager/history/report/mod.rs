@@ -380,11 +380,13 @@ fn statistics(
         for counts in history.counts(target, agent, selection) {
             agent_stats.counted.merge(counts);
         }
-        let certificates = history.rows_of(target, agent).filter_map(|row| row.certificate.as_deref());
+        let certificates =
+            history.rows_of(target, agent).filter_map(|row| row.certificate.as_deref());
         agent_stats.certificate = certificates.last().cloned();
 
         overall.counted.merge(&agent_stats.counted);
-        overall.certificate = worst(overall.certificate.iter().chain(&agent_stats.certificate)).cloned();
+        overall.certificate =
+            worst(overall.certificate.iter().chain(&agent_stats.certificate)).cloned();
         agents.push((agent.clone(), agent_stats));
     }
     (overall, agents)
@@ -417,7 +419,9 @@ fn add_to_groups(
 ) {
     let mut groups = HashSet::from([target.group.as_ref()]);
     for (span, group) in catalogue_target.groups() {
-        if selection.has_part(catalogue_target, group) && target.existed.within(span).next().is_some() {
+        if selection.has_part(catalogue_target, group)
+            && target.existed.within(span).next().is_some()
+        {
             groups.insert(group);
         }
     }
@@ -467,9 +471,10 @@ fn list_outages(
 ) -> Vec<Outage> {
     let by_label: HashMap<&Name, &TargetReport> =
         targets.iter().map(|target| (&target.label, target)).collect();
-    let mut outages = history.newest_outages(usize::MAX, history.scope.window, selection, |label| {
-        by_label.contains_key(label)
-    });
+    let mut outages =
+        history.newest_outages(usize::MAX, history.scope.window, selection, |label| {
+            by_label.contains_key(label)
+        });
     for outage in &mut outages {
         let target = by_label[&outage.target];
         outage.target = target.name.clone();

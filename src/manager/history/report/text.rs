@@ -237,7 +237,11 @@ impl Report {
         let mut rows = Vec::new();
         for target in &self.targets {
             let threshold_ms = target.all.uptime.down_ms + millis(PARTIAL_OUTAGE_DELAY);
-            if target.agents.iter().all(|(_, agent_stats)| agent_stats.uptime.down_ms <= threshold_ms) {
+            if target
+                .agents
+                .iter()
+                .all(|(_, agent_stats)| agent_stats.uptime.down_ms <= threshold_ms)
+            {
                 continue;
             }
             for (agent, stats) in &target.agents {

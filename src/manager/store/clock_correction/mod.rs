@@ -336,7 +336,8 @@ impl AgentState {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
         }
-        let Some(parent_index) = self.clock_sets.iter().rposition(|set| set.epoch == fork.of) else {
+        let Some(parent_index) = self.clock_sets.iter().rposition(|set| set.epoch == fork.of)
+        else {
             return;
         };
         let common = self

@@ -342,7 +342,8 @@ impl<'v> Table<'v> {
         let mut bars = bars.to_string();
         if self.has_short_history() {
             day_heading = "";
-            month_heading = format!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
+            month_heading =
+                format!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
             bars = format!("<i>{PROBE_BARS} </i>probes");
         }
         format!(

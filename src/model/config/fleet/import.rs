@@ -187,8 +187,9 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
 
         // Ignore an unparsable line if it is probably prose outside a table, or a table header in a
         // language that we don't recognize.
-        let is_unparsable =
-            row_services.iter().any(|service| matches!(service.endpoint, Err(SkipReason::Unparsable(_))));
+        let is_unparsable = row_services
+            .iter()
+            .any(|service| matches!(service.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);

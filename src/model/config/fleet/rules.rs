@@ -59,7 +59,11 @@ impl Fleet {
             retries: Some(resolved.retries),
             down_after: Some(rules.down_after),
             up_after: Some(rules.up_after),
-            retry_interval: Some(if recheck_interval.is_zero() { resolved.interval } else { recheck_interval }),
+            retry_interval: Some(if recheck_interval.is_zero() {
+                resolved.interval
+            } else {
+                recheck_interval
+            }),
             down_when: Some(rules.down_when),
             cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
             ..self.settings_of(target)

@@ -74,7 +74,8 @@ pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
     // Check for swapped letters separately. A swap counts as two edits, which exceeds the edit
     // distance allowed for a short word.
     let is_swapped = |name: &&str| sorted_bytes(name) == sorted_bytes(&scheme);
-    let similar = supported.clone().find(is_swapped).or_else(|| closest_match(&scheme, supported))?;
+    let similar =
+        supported.clone().find(is_swapped).or_else(|| closest_match(&scheme, supported))?;
     Some(format!(
         "{scheme}:// would only check that the port is open: did you mean {similar}://? If not, write HOST:PORT"
     ))

@@ -54,7 +54,11 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
         Some(status) => Err(Error::new(format!("{}: {status}", error_context()))),
         None => {
             kill(&mut child);
-            Err(Error::new(format!("{}: killed after {}", error_context(), format_duration(timeout))))
+            Err(Error::new(format!(
+                "{}: killed after {}",
+                error_context(),
+                format_duration(timeout)
+            )))
         }
     }
 }

@@ -214,7 +214,10 @@ impl CachedName {
                 let mut addrs: Vec<SocketAddr> =
                     ips.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
                 addrs.sort_by_key(|addr| {
-                    self.preferred.iter().position(|preferred| preferred == addr).unwrap_or(ADDRS_MAX)
+                    self.preferred
+                        .iter()
+                        .position(|preferred| preferred == addr)
+                        .unwrap_or(ADDRS_MAX)
                 });
                 Ok(addrs)
             }

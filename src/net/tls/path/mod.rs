@@ -131,7 +131,9 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
     fn extend_path(&mut self, path: &[X509<'s>]) {
         let last = path[path.len() - 1];
         // Stop searching if the leaf certificate itself is in the trust store.
-        if path.len() == 1 && self.authorities.iter().any(|certificate| certificate.whole == last.whole) {
+        if path.len() == 1
+            && self.authorities.iter().any(|certificate| certificate.whole == last.whole)
+        {
             return self.record_path(path, first_violation(path).unwrap_or(Trust::Trusted), ALWAYS);
         }
         let is_self_issued = last.issuer == last.subject;

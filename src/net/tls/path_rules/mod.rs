@@ -101,8 +101,8 @@ fn is_for_servers(certificate: &X509<'_>, is_leaf: bool) -> bool {
 /// duplicate extension, and a leaf's key usage agrees with its basic constraints.
 fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
     let signs_certificates = usage(certificate).map(|usage| usage & SIGNS_CERTIFICATES != 0);
-    let is_unambiguous =
-        !is_leaf || signs_certificates.is_none_or(|signs| signs == max_path_len(certificate).is_some());
+    let is_unambiguous = !is_leaf
+        || signs_certificates.is_none_or(|signs| signs == max_path_len(certificate).is_some());
     let ids: Vec<&[u8]> = certificate.extensions().map(|extension| extension.id).collect();
     let has_duplicate = (1..ids.len()).any(|index| ids[..index].contains(&ids[index]));
     // Only a CA may have name constraints, and they must not be empty.
@@ -139,7 +139,8 @@ fn permits(authority: &X509<'_>, certificate: &X509<'_>) -> bool {
     let constraints = extension(authority, NAME_CONSTRAINTS)
         .and_then(|constraints| first_with_tag(constraints, SEQUENCE));
     let subtrees = |list_tag: u8, kind: u8| {
-        let lists = elements(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list_tag);
+        let lists =
+            elements(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list_tag);
         let subtrees = lists.flat_map(|(_, subtrees)| elements(subtrees));
         subtrees.filter_map(|(_, tree)| elements(tree).next()).filter(move |(tag, _)| *tag == kind)
     };

@@ -101,12 +101,14 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
     fn run(&mut self, hello: Vec<u8>) -> io::Result<TlsSession> {
         let hello_bytes = self.exchange_hellos(hello)?;
         let hello = server_hello(&hello_bytes)?;
-        let (Some(version), Some((suite_name, cipher))) = (hello.version_text(), hello.cipher()) else {
+        let (Some(version), Some((suite_name, cipher))) = (hello.version_text(), hello.cipher())
+        else {
             return Err(protocol_error(
                 "the server chose a version or cipher that was not offered",
             ));
         };
-        self.seen = Some(Tls { version: version.to_string(), cipher: suite_name, certificate: None });
+        self.seen =
+            Some(Tls { version: version.to_string(), cipher: suite_name, certificate: None });
         if hello.is_downgraded() {
             return Err(protocol_error("a TLS downgrade was detected"));
         }
@@ -213,7 +215,10 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                     ));
                 }
                 FINISHED
-                    if constant_time_eq(&received[4..], &keys.finished(&self.transcript[..transcript_len])) =>
+                    if constant_time_eq(
+                        &received[4..],
+                        &keys.finished(&self.transcript[..transcript_len]),
+                    ) =>
                 {
                     return Ok(reply);
                 }
@@ -247,7 +252,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         }
         let code = proof.number(2);
         let signature = proof.length_prefixed(2).unwrap_or_default();
-        let scheme = SCHEMES.iter().find(|(scheme_code, _)| Some(usize::from(*scheme_code)) == code);
+        let scheme =
+            SCHEMES.iter().find(|(scheme_code, _)| Some(usize::from(*scheme_code)) == code);
         let scheme = scheme.filter(|(_, scheme)| !is_tls13 || !matches!(scheme, Scheme::Pkcs1(_)));
         let leaf = X509::read(&certificate);
         let is_valid = leaf

@@ -42,8 +42,9 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.reading.pending_keys = Some(reading);
         let change_cipher_spec = frame_record([CHANGE_CIPHER, 3, 3], &[1]);
         let finished = writing.seal(HANDSHAKE, &finished);
-        self.stream
-            .write_all(&[frame_record([HANDSHAKE, 3, 3], &reply), change_cipher_spec, finished].concat())?;
+        self.stream.write_all(
+            &[frame_record([HANDSHAKE, 3, 3], &reply), change_cipher_spec, finished].concat(),
+        )?;
         let server_finished = self.expect(FINISHED)?;
         // If the keys are still pending, the server skipped ChangeCipherSpec and sent its Finished
         // message unencrypted.

@@ -131,7 +131,9 @@ impl<'a> Navigation<'a> {
         let host = &url.address.host;
         let mut aliases =
             self.own_names().into_iter().filter(|name| !is_same_host(name, &target_address.host));
-        if is_same_host(host, &target_address.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
+        if is_same_host(host, &target_address.host)
+            || !aliases.any(|alias| is_same_site(&alias, host))
+        {
             return url.address.clone();
         }
         // Behind a load balancer, a server's redirects use the site's public port, which may not be

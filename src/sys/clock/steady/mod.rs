@@ -129,7 +129,8 @@ impl SteadyClock {
             Some((pending_ms, since)) if pending_ms.abs_diff(zero_ms) <= JUMP_MS => since,
             _ => reading.mono,
         };
-        let has_settled = reading.mono.since(stable_since) >= STEP_SETTLE_TIME && reading.wall >= NEVER_SET;
+        let has_settled =
+            reading.mono.since(stable_since) >= STEP_SETTLE_TIME && reading.wall >= NEVER_SET;
         if was_just_set || has_settled {
             self.zero_ms = zero_ms;
             self.pending_step = None;

@@ -298,7 +298,8 @@ impl Intake {
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let compared_run = status.compare.as_ref().map(|request| request.epoch);
         let mut new_runs = status.epochs.clone();
-        new_runs.retain(|range| self.listed.insert(range.epoch) || compared_run == Some(range.epoch));
+        new_runs
+            .retain(|range| self.listed.insert(range.epoch) || compared_run == Some(range.epoch));
         if self.listed.len() > RUNS_MAX {
             let limit = format_count(RUNS_MAX as u64);
             return Err(Error::new(format!("the agent lists more than {limit} runs")));

@@ -54,7 +54,12 @@ impl Store {
                     // The agent's list is incomplete, so it may still have this run.
                     None if status.more => unlisted.push(earlier),
                     _ => {
-                        history.append_gap(earlier.epoch, earlier.last, GapReason::Vanished, now)?;
+                        history.append_gap(
+                            earlier.epoch,
+                            earlier.last,
+                            GapReason::Vanished,
+                            now,
+                        )?;
                         history.store()?;
                         has_lost = true;
                     }

@@ -104,7 +104,10 @@ impl Report {
         for caveat in self.caveats() {
             notes += &format!("<li>{}</li>", escape_html(&caveat));
         }
-        format!("<dl class=\"figures\">{}</dl><ul class=\"notes\">{notes}</ul>", headline_stats.concat())
+        format!(
+            "<dl class=\"figures\">{}</dl><ul class=\"notes\">{notes}</ul>",
+            headline_stats.concat()
+        )
     }
 
     /// Formats the table of targets. If there are several groups, each gets a row with its totals.

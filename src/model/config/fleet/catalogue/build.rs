@@ -181,7 +181,8 @@ impl Catalogue {
     /// `earlier` is cut off at the time when `into` was added.
     fn merge(&mut self, earlier: TargetId, into: TargetId) {
         let Some(&earlier_index) = self.by_id.get(&earlier) else { return };
-        let Some(later) = self.by_id(into).filter(|later| later.id != self.targets[earlier_index].id)
+        let Some(later) =
+            self.by_id(into).filter(|later| later.id != self.targets[earlier_index].id)
         else {
             return;
         };

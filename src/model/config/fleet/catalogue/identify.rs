@@ -96,8 +96,9 @@ impl Catalogue {
         // Collect the `was` (previous name) values of the targets whose names disappear in this
         // edit. If such a target was renamed again, it may still have the `was` value from its
         // first rename, which must not be mistaken for a new rename.
-        let departing =
-            self.targets().filter(|existing| existing.is_listed() && !fleet_names.contains(&existing.label));
+        let departing = self
+            .targets()
+            .filter(|existing| existing.is_listed() && !fleet_names.contains(&existing.label));
         let stale_declarations: HashSet<&Name> = departing.filter_map(declared_name).collect();
 
         let mut declared = BTreeMap::new();
@@ -172,8 +173,8 @@ impl Catalogue {
             // Skip rename detection if the target's `was` key, which normally gives its former
             // name, equals its current name. This is how users declare that a target was not
             // renamed.
-            let is_undecided =
-                identities.known[index].is_none() && declared_renames.get(&index) != Some(&&target.name);
+            let is_undecided = identities.known[index].is_none()
+                && declared_renames.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
                 arrivals.entry(location(target)).or_default().push(index);
             }

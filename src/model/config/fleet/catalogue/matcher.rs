@@ -52,7 +52,8 @@ impl AgentNames {
                 .presence(&name)
                 .map(|(span, _)| span)
                 .filter(|span| span.from < reconnected);
-            let valid_until = presence.last().map_or(reconnected, |span| span.until.min(reconnected));
+            let valid_until =
+                presence.last().map_or(reconnected, |span| span.until.min(reconnected));
             names.push((Span { from, until: valid_until }, name));
             from = valid_until;
         }
@@ -242,7 +243,9 @@ impl Matcher {
         // fall back to matching by time alone.
         if self.is_in_summary && slot.is_some() && !matches!(outcome, Outcome::Target(_)) {
             let assignments = self.assignments(name);
-            if let Some(assignment) = assignments.all.iter().find(|candidate| candidate.span.contains(at)) {
+            if let Some(assignment) =
+                assignments.all.iter().find(|candidate| candidate.span.contains(at))
+            {
                 outcome = assignment.outcome(at);
             }
         }
@@ -338,8 +341,10 @@ impl Matcher {
             let target = &catalogue.targets[index];
             for version in target.versions.iter().filter(|version| version.state.name == *name) {
                 if before_catalogue.contains(version.span.from) {
-                    let span =
-                        Span { until: version.span.until.min(before_catalogue.until), ..version.span };
+                    let span = Span {
+                        until: version.span.until.min(before_catalogue.until),
+                        ..version.span
+                    };
                     all.push(Assignment { index, target, version, span });
                 }
                 for span in catalogue.assigned_in(version, &self.agent) {

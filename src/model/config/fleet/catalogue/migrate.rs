@@ -248,7 +248,8 @@ impl<'f> FleetState<'f> {
             // If another target has taken over the old name, assume that this edit created it.
             // Names are unique, so it can't have had that name before the edit.
             if let Some(successor) = self.holders.remove(was) {
-                states_after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
+                states_after
+                    .extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
             let Some(index) = index else {
                 let id = self.add_holder(was, stamp);

@@ -241,7 +241,10 @@ impl Catalogue {
             // also cover results from before it was added.
             let from = if index == 0 { Wall(0) } else { version.span.from };
             for parent in self.labels(&version.state.traits.depends_on) {
-                match periods.iter_mut().find(|(label, span)| *label == parent && span.until == from) {
+                match periods
+                    .iter_mut()
+                    .find(|(label, span)| *label == parent && span.until == from)
+                {
                     Some((_, span)) => span.until = version.span.until,
                     None => periods.push((parent, Span { from, ..version.span })),
                 }

@@ -111,7 +111,8 @@ impl Catalogue {
 
         let agents_by_group: HashMap<&Name, &[Name]> =
             fleet.groups.iter().map(|group| (&group.name, &group.agents[..])).collect();
-        let names: BTreeSet<&Name> = agents_by_group.keys().copied().chain(self.groups.keys()).collect();
+        let names: BTreeSet<&Name> =
+            agents_by_group.keys().copied().chain(self.groups.keys()).collect();
         for name in names {
             let agents = agents_by_group.get(name).copied().unwrap_or_default();
             if self.current_members(name) != agents {
@@ -159,8 +160,9 @@ impl Catalogue {
         let mut interner = TraitsInterner::default();
         for (target, existing) in fleet.targets.iter().zip(&identities.known) {
             let traits = traits_of(target, |name| ids.get(name).copied());
-            let current =
-                existing.filter(|existing| existing.is_listed()).map(|existing| &existing.latest().state);
+            let current = existing
+                .filter(|existing| existing.is_listed())
+                .map(|existing| &existing.latest().state);
             let is_unchanged = current.is_some_and(|state| {
                 state.name == target.name
                     && state.address == target.address
@@ -319,7 +321,9 @@ pub(super) fn diff_windows<'w>(
 ) -> Vec<(u64, &'w Maintenance)> {
     let mut numbered = Vec::new();
     for window in listed {
-        if let Some(index) = current.iter().position(|(_, existing)| is_same_window(existing, window)) {
+        if let Some(index) =
+            current.iter().position(|(_, existing)| is_same_window(existing, window))
+        {
             numbered.push((current.remove(index).0, window));
             continue;
         }

@@ -72,9 +72,12 @@ impl Catalogue {
     pub(crate) fn occurrences(&self, period: Span, limit: usize) -> Occurrences<'_> {
         let mut all = Vec::new();
         for listed_window in self.windows.values() {
-            let is_retroactive = listed_window.window.weekly.is_none() && !listed_window.is_corrected;
+            let is_retroactive =
+                listed_window.window.weekly.is_none() && !listed_window.is_corrected;
             let from = if is_retroactive { Wall(0) } else { listed_window.listed.from };
-            let Some(within) = period.overlap(Span { from, ..listed_window.listed }) else { continue };
+            let Some(within) = period.overlap(Span { from, ..listed_window.listed }) else {
+                continue;
+            };
             let window = &listed_window.window;
             let spans = successors(window.next(within.from), |span| window.next(span.until));
             let spans: Vec<Span> =
@@ -96,7 +99,9 @@ impl Occurrences<'_> {
             let extent = Span { from: spans[0].from, until: spans[spans.len() - 1].until };
             for (era, version) in target.eras() {
                 let Some(era) = era.overlap(extent) else { continue };
-                let Some(covered) = covered_part(listed_window, target, version, era) else { continue };
+                let Some(covered) = covered_part(listed_window, target, version, era) else {
+                    continue;
+                };
                 for span in spans.iter().filter_map(|span| span.overlap(covered)) {
                     let entered = listed_window.listed.from;
                     let exclude = listed_window.window.exclude;
@@ -157,7 +162,8 @@ fn matches_afterwards(
     entered: Wall,
 ) -> bool {
     let version_for_name = target.version_at(entered);
-    let version_for_group = if version_for_name.group == version.group { version_for_name } else { version };
+    let version_for_group =
+        if version_for_name.group == version.group { version_for_name } else { version };
     let is_removed = version_for_name.span.until <= entered;
     patterns.iter().any(|pattern| {
         if pattern.is_group() {

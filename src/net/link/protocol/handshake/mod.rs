@@ -198,7 +198,8 @@ impl Secrets {
                 Role::Agent => ("an agent", "managers"),
                 Role::Manager => ("a manager", "agents"),
             };
-            let text = format!("this is {this_side}: only {expected_peers} talk to it, not {our_role}s");
+            let text =
+                format!("this is {this_side}: only {expected_peers} talk to it, not {our_role}s");
             return Err(Refusal::with_reply(text));
         }
         let key_owner = self.opening.key.as_ref().and_then(|key| key.agent.as_ref());
