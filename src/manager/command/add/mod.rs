@@ -637,7 +637,7 @@ fn require_matching_patterns(fleet: &Fleet) -> Result<()> {
     for (path, pattern) in fleet.unmatched_patterns() {
         let pattern = pattern.as_str();
         problems.push(format!(
-            "{path}: {pattern} would no longer match any target; delete it from the fleet file first"
+            "{path}: {pattern} would no longer match any target; first change or delete that entry in the fleet file"
         ));
     }
     fail_on_problems(problems)

@@ -323,6 +323,11 @@ impl Fleet {
                 "no target is named {pattern}, but an agent is: to remove it, run tcpmon-manager revoke {pattern}; to mute it, silence its group"
             );
         }
+        if let Some(group) = pattern.strip_prefix(GROUP) {
+            let declared = self.groups.iter().map(|group| &group.name);
+            let used = self.targets.iter().filter_map(|target| target.group.as_ref());
+            return unknown_name_message("group", group, declared.chain(used).map(Name::as_str));
+        }
         let groups: Vec<String> =
             self.groups.iter().map(|group| format!("{GROUP}{}", group.name)).collect();
         let targets = self.targets.iter().map(|target| target.name.as_str());
@@ -420,6 +425,7 @@ mod tests {
             fleet.no_match_message("own"),
             "no target is named own: did you mean group:own?"
         );
+        assert_eq!(fleet.no_match_message("group:owm"), "no group is named owm: did you mean own?");
     }
 
     #[test]
@@ -439,7 +445,7 @@ mod tests {
             (r#""groups":[{"name":"c3","agents":["c4"]}]"#, "no agent is named c4"),
             (
                 r#""maintenance":[{"targets":["group:c4"],"weekly":"Sun 02:00-04:00"}]"#,
-                "no target is named group:c4",
+                "no group is named c4",
             ),
         ] {
             let text =
