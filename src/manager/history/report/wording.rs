@@ -81,6 +81,7 @@ impl Report {
         if self.request.unobserved == UnobservedRule::Down {
             caveats.push("Unobserved time counts as downtime in this report.".to_string());
         }
+        caveats.extend(self.describe_partial_coverage());
         for (agent, from) in &self.deleted {
             let from = self.local(*from);
             caveats.push(format!("Records of {agent} from before {from} were deleted."));
@@ -95,12 +96,33 @@ impl Report {
         caveats
     }
 
+    /// Returns a sentence that names the targets that were added or removed during the period, if
+    /// there are any. Without it, a reader would take their uptime for that of the whole period.
+    fn describe_partial_coverage(&self) -> Option<String> {
+        let period_ms = span_ms(Span { from: self.since, until: self.until });
+        let mut names = Vec::new();
+        for target in &self.targets {
+            if target.all.time.total_ms() < period_ms {
+                names.push(target.name.as_str());
+            }
+        }
+        if names.is_empty() {
+            return None;
+        }
+        Some(format!("Monitored for only part of this period: {}.", self.list_targets(names)))
+    }
+
     /// Returns the unobserved periods, oldest first. Overlapping periods of targets in the same
     /// group are joined if they have the same cause.
     pub(super) fn unobserved_periods(&self) -> Vec<UnobservedPeriod<'_>> {
         let mut by_group_and_cause: BTreeMap<_, Vec<UnobservedPeriod<'_>>> = BTreeMap::new();
         for target in &self.targets {
             for (span, cause) in target.ledger.unobserved() {
+                // Skip short periods before joining, so that a target with a tiny gap is not listed
+                // under another target's long one.
+                if span.until.since(span.from) < LISTED_MIN {
+                    continue;
+                }
                 let targets = BTreeSet::from([target.name.as_str()]);
                 let periods = by_group_and_cause.entry((&target.group, cause)).or_default();
                 periods.push(UnobservedPeriod { span, cause, targets });
@@ -120,7 +142,6 @@ impl Report {
             });
             joined.extend(periods);
         }
-        joined.retain(|period| period.span.until.since(period.span.from) >= LISTED_MIN);
         joined.sort_by_key(|period| period.span);
         joined
     }

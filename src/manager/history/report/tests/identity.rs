@@ -102,6 +102,15 @@ fn finished_report(fleet: &Fleet, group: &str) -> Report {
 }
 
 #[test]
+fn a_report_names_the_targets_that_it_covers_only_in_part() {
+    let whole = finished_report(&edited(&[(2_000, "web w:80 acme")]), "acme");
+    assert_eq!(whole.caveats(), [""; 0]);
+    let moved = edited(&[(2_000, "web w:80 acme"), (800, "web w:80 bolt")]);
+    let part = finished_report(&moved, "bolt");
+    assert_eq!(part.caveats(), ["Monitored for only part of this period: web."]);
+}
+
+#[test]
 fn only_tags_from_before_the_end_of_a_period_count() {
     let tagged = |tag: &str| {
         fleet_text("web w:80 acme").replace(r#""group""#, &format!(r#""tags":["{tag}"],"group""#))
