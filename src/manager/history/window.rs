@@ -540,6 +540,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
         let selected = self.selected_spans(target, selection);
         let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| selected.contains(*at));
+        // An outage that began before the window may be closer to the next outage's cause than to
+        // its own.
+        let causes = causes.filter(|(at, _)| *at < span.until);
         let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(from.0));
         let cause = closest.map(|(_, failure)| failure.clone());
         Outage { target: target.clone(), from, until, ms, cause, agents }

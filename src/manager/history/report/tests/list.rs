@@ -74,6 +74,26 @@ fn the_cause_is_the_failure_that_decided_the_outage() {
     );
 }
 
+#[test]
+fn an_outage_from_before_the_window_keeps_its_own_cause() {
+    let data = tempfile::tempdir().unwrap();
+    let mut h = history(data.path(), 7, "attic");
+    probe(&mut h, 1_500, 1_200, true);
+    probe(&mut h, 1_200, 980, false);
+    probe(&mut h, 980, 940, true);
+    for left in [940, 930, 920] {
+        let mut body = result("web", ago(left * S), false);
+        if let crate::model::record::Body::Result(sample) = &mut body {
+            sample.failure.as_mut().unwrap().why = FailureKind::Mismatch;
+        }
+        h.put(ago(left * S), body);
+    }
+    probe(&mut h, 910, 0, true);
+    let list = listed(data.path(), &fleet());
+    let causes: Vec<_> = list.iter().map(|outage| outage.cause.as_ref().unwrap().why).collect();
+    assert_eq!(causes, [FailureKind::Mismatch, FailureKind::Refused]);
+}
+
 /// A fleet with these targets, and the agent `attic`.
 fn fleet_with_separate_hosts(names: &[&str]) -> Fleet {
     let target = |name: &&str| format!(r#"{{"name":"{name}","address":"{name}:80"}}"#);
