@@ -183,7 +183,10 @@ fn row_updater<'w, C: ResultAccumulator>(
             row.record_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
         }
         if let Some(tls) = &sample.tls {
-            row.certificate = tls.certificate.clone().map(Box::new);
+            // Ignore a later renewal, because the report of a past period must not change.
+            if at < scope.window.until {
+                row.certificate = tls.certificate.clone().map(Box::new);
+            }
         }
     }
 }
