@@ -159,7 +159,7 @@ fn row_updater<'w, C: ResultAccumulator>(
         row.timeline.apply_record(at, record);
         row.track_claims(at, record, is_migrated);
         keep_latest(&mut row.claimed, scope.changes_max);
-        row.timeline.keep_latest(scope.changes_max);
+        row.timeline.keep_outages(scope.changes_max);
 
         if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);

@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::timeline::{StateChange, restrict};
+use crate::manager::evaluate::timeline::{StateChange, merge_old_slow_periods, restrict};
 use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -124,7 +124,8 @@ impl DailyStats {
     ) -> DailyStats {
         let mut saved = Vec::new();
         let mut current = HashSet::new();
-        for (target, days, changes) in targets {
+        for (target, days, mut changes) in targets {
+            merge_old_slow_periods(&mut changes, CHANGES_MAX);
             let latest = &changes[changes.len().saturating_sub(CHANGES_MAX)..];
             saved.push(SavedTarget {
                 name: target.label.clone(),

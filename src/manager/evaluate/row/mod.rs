@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
-use super::timeline::{StateChange, Timeline, keep_latest};
+use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods};
 use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
@@ -280,6 +280,15 @@ impl RowTimeline {
         if surplus > 0 {
             Arc::make_mut(&mut self.changes).drain(..surplus);
         }
+    }
+
+    /// Like [`Self::keep_latest`], but makes room by forgetting old slow periods first, so that a
+    /// target whose latency fluctuates keeps its outages.
+    pub(crate) fn keep_outages(&mut self, limit: usize) {
+        if self.changes.len() > limit {
+            merge_old_slow_periods(Arc::make_mut(&mut self.changes), limit);
+        }
+        self.keep_latest(limit);
     }
 
     /// Returns the current debounced state and its start, or `None` if there are too few results.

@@ -158,5 +158,19 @@ pub(crate) fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
     }
 }
 
+/// Shortens `changes` to `limit` entries, as far as that is possible by treating the oldest slow
+/// periods as up. This doesn't change the uptime, whereas dropping the oldest changes would lose
+/// outages. The newer half of the changes is left alone.
+pub(crate) fn merge_old_slow_periods(changes: &mut Vec<StateChange>, limit: usize) {
+    while changes.len() > limit {
+        let older_half = &changes[..changes.len() / 2];
+        let slow_period = older_half.windows(3).position(|states| {
+            matches!(states, [(_, State::Up), (_, State::Slow), (_, State::Up)])
+        });
+        let Some(index) = slow_period else { return };
+        changes.drain(index + 1..index + 3);
+    }
+}
+
 #[cfg(test)]
 pub mod tests;

@@ -99,3 +99,16 @@ fn six_changes_within_ten_minutes_count_as_flapping() {
     };
     assert!(flaps_within(600_000 / 7) && !flaps_within(600_000 / 7 + 1));
 }
+
+#[test]
+fn slow_periods_make_room_before_outages_do() {
+    let outage = [(Wall(0), State::Up), (Wall(1), State::Down), (Wall(2), State::Up)];
+    let mut changes = outage.to_vec();
+    for at in (10..1_000).step_by(10) {
+        changes.extend([(Wall(at), State::Slow), (Wall(at + 1), State::Up)]);
+        merge_old_slow_periods(&mut changes, 20);
+    }
+    assert_eq!(changes.len(), 19);
+    assert_eq!(changes[..3], outage);
+    assert_eq!(changes[17..], [(Wall(990), State::Slow), (Wall(991), State::Up)]);
+}
