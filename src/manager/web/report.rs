@@ -64,8 +64,13 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
 pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     let patterns = requested_patterns(&view.names, request)?;
     let selection = selected_part(&view.names, request)?;
-    let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
-    let period = ReportRequest::new(window, view.now, view.names.fleet.zone_for(&patterns));
+    let zone = view.names.fleet.zone_for(&patterns);
+    let period = if request.query("month").is_some() {
+        requested_period(view, request, &zone)?
+    } else {
+        let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
+        ReportRequest::new(window, view.now, zone)
+    };
     Ok(Reply::new(JSON, build(web, request, period, &patterns, &selection)?.json()))
 }
 
