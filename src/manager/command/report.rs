@@ -63,6 +63,11 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let request = ReportRequest { unobserved, ..period.for_customer(&fleet, &patterns) };
 
     let report = build(&data, &fleet.into(), request, &selection)?;
+    if !data.is_dir() {
+        let data = data.display();
+        let _ =
+            writeln!(io::stderr(), "{data} does not exist, so the report is empty; check --data");
+    }
     if format == Format::Csv && !report.is_final() {
         // CSV has no field for the warning that the report is not final, so print it to stderr.
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
