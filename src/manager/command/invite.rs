@@ -113,6 +113,12 @@ pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, name
     invitations::revoke(data, &name).map(|()| None)
 });
 
+/// Gives a revoked agent a key that nobody knows. This runs as the user who owns the data directory.
+pub(super) const LOCK_OUT: FileOperation = FileOperation("@lock-out", |data, name| {
+    let name = String::from_utf8_lossy(name).parse::<Name>()?;
+    invitations::lock_out(data, &name).map(|()| None)
+});
+
 /// Runs the `revoke` command, which deletes an agent's key. The key is deleted even if no manager
 /// is running or the fleet file is invalid.
 pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
@@ -138,8 +144,16 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         ))));
     }
 
-    let message =
-        fleet_file::change(&path, KeyRule::Waived, |fleet| remove_revoked(fleet, &name, &path))?;
+    let message = fleet_file::change(&path, KeyRule::Waived, |fleet| {
+        let message = remove_revoked(fleet, &name, &path)?;
+        // An agent that stays in the fleet would otherwise fall back to the default key file, which
+        // may be the very key that is being revoked.
+        let stays = fleet.agents.iter().any(|agent| agent.name == name);
+        if stays && fleet.defaults.key_file.is_some() {
+            LOCK_OUT.run(&data, name.as_str().as_bytes())?;
+        }
+        Ok(message)
+    })?;
     control_client::send_request(&data, &[control_client::LOAD])?;
     Ok(message)
 }

@@ -15,6 +15,7 @@ pub const DELEGATED_OPERATIONS: &[FileOperation] = &[
     control_socket::CONTROL_REQUEST,
     control_socket::SLOW_CONTROL_REQUEST,
     invite::DELETE_KEYS,
+    invite::LOCK_OUT,
     keygen::WRITE_KEYS,
     menu::WRITE_PASSWORD,
     rehearse::REHEARSE,

@@ -46,6 +46,13 @@ fn save(path: &Path, key: &Key) -> Result<()> {
     files::replace(path, key.line().as_bytes())
 }
 
+/// Gives the agent a random key that nobody knows. While it has this key, no key from the fleet
+/// file's `defaults` is accepted for it.
+pub(crate) fn lock_out(data: &Path, agent: &Name) -> Result<()> {
+    files::ensure_dir(&data.join("keys"))?;
+    save(&key_file(data, agent), &Key::new(agent.clone(), files::random_secret()?))
+}
+
 /// Creates an invitation for `agent`.
 ///
 /// If the agent has already joined, its current key remains valid until the invitation is used.
@@ -54,7 +61,7 @@ pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
     let invitation = Key::new(agent.clone(), files::random_secret()?);
     files::ensure_dir(&data.join("keys"))?;
     if !has_joined {
-        save(&key_file(data, agent), &Key::new(agent.clone(), files::random_secret()?))?;
+        lock_out(data, agent)?;
     }
     let extension = if has_joined { REPLACEMENT_INVITATION } else { FIRST_INVITATION };
     save(&file(data, agent, extension), &invitation)?;
