@@ -410,6 +410,19 @@ mod tests {
     }
 
     #[test]
+    fn removing_an_agent_lowers_a_quorum_that_needed_it() {
+        let text = r#"{"agents":[{"name":"a","dials_in":true},{"name":"b","dials_in":true}],
+            "groups":[{"name":"both","agents":["a","b"]}],
+            "targets":[{"name":"web","address":"h:1","down_when":2},
+                       {"name":"db","address":"h:2","down_when":2,"group":"both"}]}"#;
+        let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(fleet.remove_agent(&"a".parse().unwrap()), Ok(true));
+        let saved = fleet.to_json();
+        assert_eq!(saved.matches("\"down_when\": 1").count(), 2, "{saved}");
+        parse_fleet(saved.as_bytes(), KeyRule::Waived).unwrap();
+    }
+
+    #[test]
     fn an_agent_that_has_left_belongs_to_no_site() {
         let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
         for (pattern, belongs) in [("group:c7", false), ("group:own", true), ("c7-*", true)] {

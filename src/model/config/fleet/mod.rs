@@ -20,7 +20,7 @@ use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
 use crate::model::script::{SCRIPT_TIMEOUT, Script};
-use crate::model::{Name, ProbeSettings, SettingsInterner, Target, Want};
+use crate::model::{DownWhen, Name, ProbeSettings, SettingsInterner, Target, Want};
 
 mod agents;
 mod catalogue;
@@ -197,7 +197,8 @@ impl Fleet {
     }
 
     /// Removes an agent, along with all references to it in targets and groups. Returns whether the
-    /// agent existed. If no agent remains, the built-in agent takes over.
+    /// agent existed. If no agent remains, the built-in agent takes over. A target's quorum
+    /// (`down_when`) is lowered if it exceeds the number of remaining agents.
     ///
     /// # Errors
     ///
@@ -223,6 +224,7 @@ impl Fleet {
         for group in &mut self.groups {
             group.agents.retain(|agent| agent != name);
         }
+        self.inherit_group_agents();
 
         self.agents.retain(|agent| !agent.is_implied);
         let count_before = self.agents.len();
@@ -230,6 +232,12 @@ impl Fleet {
         let existed = self.agents.len() < count_before;
         if existed && self.agents.is_empty() {
             self.agents.push(FleetAgent::built_in());
+        }
+        for target in &mut self.targets {
+            let agent_count = target.probers().map_or(self.agents.len(), <[Name]>::len);
+            if let Some(DownWhen::AtLeast(quorum)) = &mut target.settings.down_when {
+                *quorum = (*quorum).min(agent_count.max(1) as u32);
+            }
         }
         Ok(existed)
     }
