@@ -55,7 +55,7 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     let removal =
         fleet_file::change(path, KeyRule::Waived, |fleet| remove(fleet, selectors, &has_data))?;
     send_request_or_fail(&data, &[LOAD])
-        .and_then(|_| send_request_or_fail(&data, &removal.request(selectors)))
+        .and_then(|_| send_request_or_fail(&data, &removal.request(selectors, &has_data)))
         .map_err(|error| {
             Error::new(format!(
                 "{error}\nthe targets were removed; to forget their data, run this command again"
@@ -93,8 +93,9 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
 }
 
 impl Removal {
-    /// Returns the arguments of the [`FORGET`] request to send to the manager.
-    fn request<'a>(&'a self, selectors: &'a [String]) -> Vec<&'a str> {
+    /// Returns the arguments of the [`FORGET`] request to send to the manager. `has_data` lists the
+    /// selectors that match targets that were removed earlier.
+    fn request<'a>(&'a self, selectors: &'a [String], has_data: &[&str]) -> Vec<&'a str> {
         let patterns = selectors.iter().filter_map(|text| text.parse::<Pattern>().ok());
         let groups: Vec<Pattern> = patterns.filter(Pattern::is_group).collect();
 
@@ -109,7 +110,9 @@ impl Removal {
             }
         }
         for text in selectors {
-            if self.earlier.contains(text) || groups.iter().any(|group| group.as_str() == text) {
+            if has_data.contains(&text.as_str())
+                || groups.iter().any(|group| group.as_str() == text)
+            {
                 words.push(text);
             }
         }
