@@ -284,10 +284,16 @@ impl Shared {
                 return Err(Error::new(format!("{up} is up: give a duration with --for")));
             }
         }
+        self.replace_silences(silences, format!("{confirmation}{log_suffix}"))?;
+        Ok(confirmation)
+    }
+
+    /// Saves and activates `silences`, and logs `notice`. The caller must hold the `muting` lock.
+    fn replace_silences(&self, silences: Silences, notice: String) -> Result<()> {
         silences.save(self.data())?;
         *self.silences.lock().expect("silences") = Arc::new(silences);
-        self.notice(format!("{confirmation}{log_suffix}"));
-        Ok(confirmation)
+        self.notice(notice);
+        Ok(())
     }
 
     /// Updates silences to use the new names of renamed targets. Also deletes the silences of
@@ -313,9 +319,10 @@ impl Shared {
             self.silences().recovered(&fleet, now, |name| board.is_up(name))
         };
         for pattern in recovered {
-            if let Err(error) =
-                self.mute(&SilenceRequest::Unsilence(Some(vec![pattern])), ": up again")
-            {
+            let _one_at_a_time = self.muting.lock().expect("muting");
+            let mut silences = Silences::clone(&self.silences());
+            let confirmation = silences.lift_until_up(&pattern, now);
+            if let Err(error) = self.replace_silences(silences, confirmation + ": up again") {
                 self.report_failure(error.to_string());
             }
         }

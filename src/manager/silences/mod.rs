@@ -299,6 +299,18 @@ impl Silences {
             .collect()
     }
 
+    /// Lifts the active `--until-up` silence of `pattern`, and returns a confirmation. A silence
+    /// that is planned for later stays.
+    pub(crate) fn lift_until_up(&mut self, pattern: &Pattern, now: Wall) -> String {
+        for silence in &mut self.silences {
+            let is_until_up = silence.until_up == Some(true);
+            if is_until_up && silence.is_active(now) && silence.targets[0] == *pattern {
+                silence.until = now;
+            }
+        }
+        format!("silence of {} is lifted", pattern.as_str())
+    }
+
     /// Lifts the silences that `requested` selects, or all of them if it is `None`, and returns a
     /// confirmation. Fails without lifting any if a requested pattern selects no silence.
     fn unsilence(&mut self, requested: Option<&[Pattern]>, now: Wall) -> Result<String> {

@@ -161,6 +161,21 @@ fn a_silence_that_is_lifted_before_it_begins_is_not_listed() {
 }
 
 #[test]
+fn a_recovery_leaves_a_planned_silence_in_place() {
+    let (fleet, mut silences) = (fleet(), Silences::default());
+    let web: Pattern = "web".parse().unwrap();
+    for (from, until_up) in [(None, true), (Some(Wall(50)), false)] {
+        let targets = vec![web.clone()];
+        let note = String::new();
+        let request = SilenceRequest::Silence { targets, from, until: Wall(90), until_up, note };
+        silences.apply(&request, &fleet, Wall(10), None).unwrap();
+    }
+    silences.lift_until_up(&web, Wall(20));
+    let is_muted = |at| silences.silences.iter().any(|silence| silence.is_active(Wall(at)));
+    assert_eq!([15, 25, 55].map(is_muted), [true, false, true]);
+}
+
+#[test]
 fn silences_that_are_over_make_room_for_new_ones() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
     let all: Vec<String> = (0..SILENCES_MAX).map(|n| format!("x{n}")).collect();
