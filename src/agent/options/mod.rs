@@ -113,7 +113,12 @@ impl AgentOptions {
     /// that manager and its key are added to those on the command line.
     pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, EarlyExit> {
         let mut managers = manager_addresses(args)?;
-        managers.extend(joined.as_ref().map(|joined| joined.manager.clone()));
+        if let Some(joined) = &joined {
+            // Two connections to the same manager would keep replacing each other.
+            if !managers.contains(&joined.manager) {
+                managers.push(joined.manager.clone());
+            }
+        }
         let listen = if managers.is_empty() {
             Some(args.value("--listen", listen::parse_address)?)
         } else {
