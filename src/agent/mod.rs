@@ -168,6 +168,12 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     let suffix = if config.forget(id)? { " and its configuration" } else { "" };
     managers.forget(id)?;
     cli::print(&format!("forgot manager {name}{suffix}\n"));
+    if let Ok(Some(joined)) = join::load_joined(dir) {
+        cli::print(&format!(
+            "this agent has joined {}, and will connect to it again; to end that, revoke the agent there\n",
+            joined.manager
+        ));
+    }
     Ok(())
 }
 
