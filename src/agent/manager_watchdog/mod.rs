@@ -145,7 +145,7 @@ fn poll(
     let wall = clock::wall();
     let absence = now.since(last_contact);
     let due = watchdog.due(last_contact, now, || {
-        let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
+        let targets = agent.recorder.responding_states();
         // To decide whether this host is online, use only probe results from the second half of the
         // time since the last contact with a manager. Earlier results may predate a network
         // failure.
