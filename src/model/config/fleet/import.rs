@@ -332,7 +332,7 @@ fn is_divider(line: &str) -> bool {
 fn detect_separator(line: &str) -> char {
     // Examine only the text before any URL, because a URL can contain separator characters.
     let end = match line.find("://") {
-        Some(offset) if line.starts_with(|c: char| c.is_ascii_alphabetic()) => offset,
+        Some(offset) if line.starts_with(|c: char| c.is_ascii_alphanumeric()) => offset,
         _ => line.len(),
     };
     let text = line[..end].trim_matches([' ', '\t', '\u{200b}']);
@@ -490,7 +490,7 @@ fn has_digit(text: &str) -> bool {
 /// dropped from an IP address.
 fn find_address(text: &str) -> Option<&str> {
     for word in text.split_whitespace() {
-        let url = word.trim_matches(['(', ')', '<', '>', '`']);
+        let url = strip_brackets(word);
         let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
 
         // Accept an IP address only if it is a single host, not a network (`10.0.0.0/24`) or a list
@@ -508,6 +508,19 @@ fn find_address(text: &str) -> Option<&str> {
         }
     }
     None
+}
+
+/// Removes the brackets and backticks around a word. A closing parenthesis is kept if it belongs to
+/// the word, as in `https://en.wikipedia.org/wiki/Rust_(language)`.
+fn strip_brackets(word: &str) -> &str {
+    let mut word = word.trim_start_matches(['(', ')', '<', '>', '`']);
+    loop {
+        word = word.trim_end_matches(['(', '<', '>', '`']);
+        match word.strip_suffix(')') {
+            Some(rest) if word.matches(')').count() > word.matches('(').count() => word = rest,
+            _ => return word,
+        }
+    }
 }
 
 /// Returns the protocol that `text` mentions. TCP takes precedence, as in `TCP/UDP`.
@@ -577,8 +590,11 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
 /// Looks for a protocol name in a table row's cells other than the port column. Cells of more than
 /// three words are treated as prose and ignored.
 fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
-    let short_texts: Vec<&str> =
-        cells.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3).collect();
+    let mut short_texts = Vec::new();
+    for cell in cells.iter().filter(|cell| cell.text.split(' ').count() <= 3) {
+        // Only the scheme of a URL can name a protocol.
+        short_texts.push(cell.text.split_once("://").map_or(cell.text, |(scheme, _)| scheme));
+    }
     find_protocol(&short_texts.join(" "))
 }
 

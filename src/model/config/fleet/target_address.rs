@@ -151,6 +151,7 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
         Ok((address, _)) => {
             Err(format!("expected one port, not {} and {port}", address.endpoint.port))
         }
+        Err(_) if host.contains("://") => Err(format!("expected the port {port} inside the URL")),
         Err(_) => Ok((
             HostPort { host: (&*host_to_ascii(host)).into(), port }.into(),
             Exchange::default(),
@@ -268,9 +269,23 @@ pub(crate) fn default_name_for(address: &TargetAddress) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{Fleet, FleetTarget};
+    use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 
     const NAME: &str = "expected a name of 1 to 128 letters, digits, '.', '_' or '-'";
+
+    #[test]
+    fn a_url_is_never_cut_short() {
+        for (text, path) in [
+            ("w http://h/wiki/Rust_(language)", "/wiki/Rust_(language)"),
+            ("w (http://h/wiki/Rust_(language))", "/wiki/Rust_(language)"),
+            ("w (http://h/wiki)", "/wiki"),
+            ("3cx http://h/health?of=db,cache", "/health?of=db,cache"),
+        ] {
+            let fleet = format!(r#"{{"targets":["{text}"]}}"#);
+            let fleet = parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap().to_json();
+            assert!(fleet.contains(&format!("{path}\"")), "{fleet}");
+        }
+    }
 
     #[test]
     fn targets_are_read_as_people_write_them() {
@@ -290,6 +305,8 @@ mod tests {
             ("nas\t\t10.0.0.7:445", "nas 10.0.0.7:445"),
             ("nas=\t10.0.0.7:445", "nas 10.0.0.7:445"),
             ("1.0 h:80", "1.0 h:80"),
+            ("nas tcp://10.0.0.7 445", "expected the port 445 inside the URL"),
+            ("web http://h/udp/x", "web h:80"),
             ("10.0.0.7;nas;445", "nas 10.0.0.7:445"),
             ("10.0.0.7 nas.lan nas", EXPECTED),
             ("10.0.0.7 10.0.0.7:445", "10.0.0.7 10.0.0.7:445"),
