@@ -356,7 +356,7 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let view = web.view(&grant);
     let reply = match path.split_once('/').unwrap_or((path, "")) {
         ("", "") | ("target", _) if request.query("live").is_some() => {
-            return Ok(page::stream_updates(web, grant, Query::from_request(request)));
+            return Ok(page::stream_updates(web, grant, request));
         }
         ("", "") | ("target", _) => page::document(web, &view, &Query::from_request(request)),
         ("badge", file) => api::badge(web, &view, file),

@@ -193,11 +193,19 @@ pub fn with_policy(reply: Reply, policy: &str) -> Reply {
 
 /// Streams the changed page fragments as JSON once a second. The first event contains every
 /// fragment, because the client's page may be out of date.
-pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
+///
+/// The stream ends once `request` no longer has the access level `grant`, for example because its
+/// token was replaced.
+pub fn stream_updates(web: &Arc<Web>, grant: Grant, request: &Request) -> Answer {
     let web = Arc::clone(web);
+    let query = Query::from_request(request);
+    let request = request.clone();
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
         loop {
+            if !web.grant(&request).is_ok_and(|current| current == grant) {
+                return Err(ErrorKind::PermissionDenied.into());
+            }
             // End the stream if the page's target has been removed. Otherwise this loop would have
             // nothing to write, and so would never notice that the client has disconnected.
             let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
