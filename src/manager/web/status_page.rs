@@ -469,14 +469,18 @@ fn add_table<'r>(
     page.html += TABLE_HEAD;
     for TargetRow { status, config } in rows {
         let name = status.name;
-        let tags = config.tags.join(" ");
+        let mut keywords = config.tags.join(" ");
         // Omit the address in public views. Also omit it if the target has a problem, because the
         // details shown below the target already include the address.
         let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
         let address =
             if hides_address { String::new() } else { escape_html(&status.address.to_string()) };
+        if hides_address && !table.view.is_public() {
+            // The page's filter must still find the target by its address.
+            keywords += &format!(" {}", escape_html(&status.address.to_string()));
+        }
         let heading = format!(
-            "<a href=\"target/{name}\" data-t=\"{tags}\">{name}</a><small>{address}</small>"
+            "<a href=\"target/{name}\" data-t=\"{keywords}\">{name}</a><small>{address}</small>"
         );
         table.add_row(page, &format!("t-{name}"), heading, status, None);
     }
