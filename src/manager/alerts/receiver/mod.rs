@@ -217,6 +217,11 @@ impl Receiver {
         if self.state.in_flight.is_some() {
             return;
         }
+        if self.state.ended_notified.is_none() {
+            // A new receiver skips the outages that ended before it was added, but no later ones.
+            self.state.ended_notified = Some(source.last_outage_no());
+            self.save_at = Some(now);
+        }
         self.apply_renames(source.catalogue());
         self.drop_obsolete_entries(manager, now);
         let finished_outages = self.unreported_outages(source);

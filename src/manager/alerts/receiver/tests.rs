@@ -287,6 +287,21 @@ fn changes_within_group_wait_share_one_message() {
 }
 
 #[test]
+fn a_new_receiver_that_is_unreachable_misses_no_later_outage() {
+    let mut play = Play::new(rule());
+    play.change("db down");
+    play.change("away");
+    play.until(10);
+    play.change("web down");
+    play.until(40);
+    play.change("web up");
+    // The first message expires.
+    play.until(1_000);
+    play.change("back");
+    assert_eq!(play.until(2_000).join("; "), "db down<up, web was down 30s");
+}
+
+#[test]
 fn a_short_outage_makes_none_longer() {
     let script = "1 db down:\n100 db up: db down<up\n110 db down:\n120 db up:\n200: db up<down 99s";
     play(waiting(30), script);
