@@ -224,7 +224,7 @@ impl Receiver {
         }
         self.apply_renames(source.catalogue());
         self.drop_obsolete_entries(manager, now);
-        let finished_outages = self.unreported_outages(source);
+        let mut finished_outages = self.unreported_outages(source);
         let mut differences = self.differences(source, &finished_outages, now);
         let other_agents = coverage::other_agents();
         let spots = self.blind_spots(source, &other_agents);
@@ -239,12 +239,19 @@ impl Receiver {
             differences.push(change);
         }
         self.apply_review(incidents, &review, now);
-        if self.continue_grouping(&differences, &finished_outages, now) {
-            return;
+
+        let mut last_outage_no = Some(source.last_outage_no());
+        let is_grouping = self.continue_grouping(&differences, &finished_outages, now);
+        if is_grouping {
+            // Send a due watchdog message on its own, because its absence would raise an alarm.
+            differences.retain(|change| change.on == EventKind::Alive);
+            finished_outages.clear();
+            last_outage_no = self.state.ended_notified;
+        } else {
+            self.waiting_since = None;
         }
-        self.waiting_since = None;
+        let grouping_since = self.waiting_since;
         let events = self.pick_events(source, differences, &texts, finished_outages, now);
-        let last_outage_no = Some(source.last_outage_no());
         if !events.is_empty() {
             self.state.ended_in_flight = last_outage_no;
             self.state.incidents_in_flight = self.incidents_after(&events, &review);
@@ -257,6 +264,9 @@ impl Receiver {
                 events,
                 listed_max: None,
             });
+            if is_grouping {
+                self.waiting_since = grouping_since;
+            }
         } else if self.state.ended_notified != last_outage_no {
             // None of the finished outages needs a notification, so mark them all as handled.
             self.state.ended_notified = last_outage_no;

@@ -348,7 +348,11 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
          11:
          12: db down<up
          61:
-         62: host alive<alive";
+         62: host alive<alive
+         115 db up:
+         122: host alive<alive
+         125:
+         126: db up<down 113s";
     play(rule, script);
     let usual = EventKind::ALL.into_iter().filter(|on| *on != EventKind::Alive).collect();
     play(AlertRule { on: usual, ..waiting(0) }, "1 host alive:\n 99:");
