@@ -66,6 +66,7 @@ fn the_command_and_the_page_report_the_same_local_month() {
     let printed = report(&["--month", "2024-02", "--json"]);
     printed.code(0).stdout_has(february);
     assert_eq!(get(http, "/report?month=2024-02&format=json").body, printed.stdout);
+    assert_eq!(get(http, "/api/v1/report?month=2024-02").body, printed.stdout);
     report(&["--since", "2024-02-01", "--until", "2024-03-01", "--json"]).stdout_has(february);
     report(&["--month", "2024-02", "--zone", "UTC", "--json"]).stdout_has("1706745600000");
     // Times in API queries are in UTC.
