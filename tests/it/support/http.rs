@@ -90,11 +90,27 @@ pub struct Stream(BufReader<TcpStream>);
 impl Stream {
     /// Opens a stream.
     pub fn open(addr: SocketAddr, path: &str) -> Stream {
+        Stream::open_with(addr, path, &[])
+    }
+
+    /// Opens a stream with additional request headers.
+    pub fn open_with(addr: SocketAddr, path: &str, headers: &[(&str, &str)]) -> Stream {
         let mut stream = TcpStream::connect(addr).unwrap();
         stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
-        let text = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
-        stream.write_all(text.as_bytes()).unwrap();
+        let mut text = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n");
+        for (name, value) in headers {
+            text += &format!("{name}: {value}\r\n");
+        }
+        stream.write_all(format!("{text}\r\n").as_bytes()).unwrap();
         Stream(BufReader::new(stream))
+    }
+
+    /// Reads until the server ends the stream. Panics if it sends `events_max` events first.
+    #[track_caller]
+    pub fn ends_within(self, events_max: usize) {
+        let lines = self.0.lines().map(|line| line.expect("an event in time"));
+        let count = lines.filter(|line| line.starts_with("data: ")).take(events_max).count();
+        assert!(count < events_max, "the stream did not end");
     }
 
     /// Waits for an event whose data contains the given text, and returns its line.

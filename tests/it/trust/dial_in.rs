@@ -1,8 +1,10 @@
 //! Tests agents that connect to the manager, including after link failures and restarts of either
 //! side. A rejected agent is logged once.
 
+use std::fs;
+
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
-use crate::support::{Meddler, Running, Site, Step, Trick, Way};
+use crate::support::{Meddler, Running, Site, Step, Trick, Way, run};
 
 /// Starts an agent that dials in through this link.
 fn start_dialling(site: &Site, data: &str, key_file: &str, to: &Meddler) -> Running {
@@ -63,6 +65,29 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
     assert!(!status.contains(r#""pending":true"#), "{status}");
     assert!(!status.contains(r#""state":"unknown""#), "{status}");
     site.keeps_secrets(&mut [&mut attic, &mut cellar, &mut manager]);
+}
+
+#[test]
+fn a_revoked_agent_does_not_fall_back_to_the_default_key() {
+    let site = Site::new(1);
+    site.keygen(&[]);
+    site.keygen(&["--agent", "attic"]);
+    let fleet = format!(
+        r#"{{"agents":[{}],"defaults":{{{}}},"targets":[{{"name":"t0","address":"{}","agents":["attic"]}}]}}"#,
+        dials_in("attic", None),
+        keyed(INTERVAL),
+        site.ports[0],
+    );
+    fs::write(site.path("fleet.json"), fleet).unwrap();
+    let mut manager = site.serve(&LISTEN);
+    manager.listening();
+    run(&mut site.reading_command(&["revoke", "attic"])).code(0).stdout_has("so it stays in");
+    manager.kill();
+
+    let mut manager = site.serve(&LISTEN);
+    let link = Meddler::start(manager.listening(), Vec::new());
+    let mut attic = start_dialling(&site, "attic", "attic.key", &link);
+    attic.stderr.line("refused: authentication failed");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::{decided, restrict, serve, site};
-use crate::support::{Site, get, get_with, run, until};
+use crate::support::{Site, Stream, get, get_with, run, until};
 
 const OWNER: (&str, &str) = ("Authorization", "Bearer 0123456789abcdef");
 const CUSTOMER: (&str, &str) = ("Authorization", "Bearer fedcba9876543210");
@@ -13,6 +13,20 @@ fn write_token(site: &Site, file: &str, (_, header): (&str, &str)) -> String {
     fs::write(&path, header.trim_start_matches("Bearer ")).unwrap();
     restrict(&path);
     path.to_str().unwrap().to_string()
+}
+
+#[test]
+fn a_live_page_ends_when_its_token_is_replaced() {
+    let (site, _agent) = site("");
+    let token = write_token(&site, "token", OWNER);
+    let (_manager, http) = serve(&site, &["--http-token-file", &token]);
+    let mut page = Stream::open_with(http, "/?live", &[OWNER]);
+    page.event("t0");
+    write_token(&site, "token", CUSTOMER);
+    until("the old token is refused", || {
+        (get_with(http, "/", &[OWNER]).status == 401).then_some(())
+    });
+    page.ends_within(30);
 }
 
 #[test]
