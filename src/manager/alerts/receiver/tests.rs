@@ -348,11 +348,13 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
          11:
          12: db down<up
          61:
+         62: host alive<alive";
+    play(rule.clone(), script);
+    let script = "1 host alive:
+         55 db down: host alive<connected
          62: host alive<alive
-         115 db up:
-         122: host alive<alive
-         125:
-         126: db up<down 113s";
+         65:
+         66: db down<up";
     play(rule, script);
     let usual = EventKind::ALL.into_iter().filter(|on| *on != EventKind::Alive).collect();
     play(AlertRule { on: usual, ..waiting(0) }, "1 host alive:\n 99:");
@@ -862,6 +864,7 @@ fn a_running_attempt_is_not_repeated_after_the_clock_is_set_back() {
     play.until(1000);
     let test = Attempt::from(Notification { test: true, ..play.tries[0].1.clone() });
     let receiver = &mut play.receiver;
+    receiver.observe(&play.world, &name("host"), at(5000), || "again".to_string());
     assert!(receiver.begin_attempt(at(5000)).is_some());
     receiver.move_times(-10_000);
     receiver.record_extra_attempt(&test, &Ok(Receipt::default()), at(4990));
