@@ -93,6 +93,6 @@ built=$(sh docs/packaging/cross.sh armhf static)
 past_2038 "$built"
 # Only these modules depend on the word size. The others are skipped because emulation is slow.
 TCPMON_CASES=2000 sh docs/packaging/cross.sh armhf static test --lib -- \
-    crc32:: crypto:: files:: journal:: json:: model:: proto:: record:: schedule:: spool:: stats:: tls:: trend:: units:: \
-    --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip thin::tests::whatever_is_thinned \
+    crc32:: crypto:: files:: journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
+    --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip compact::tests::whatever_is_thinned \
     --skip tls::tests::missing_or_changed_bytes
