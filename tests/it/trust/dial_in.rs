@@ -4,7 +4,7 @@
 use std::fs;
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
-use crate::support::{Meddler, Running, Site, Step, Trick, Way, run};
+use crate::support::{Meddler, Running, Site, Step, Trick, Way, program, run};
 
 /// Starts an agent that dials in through this link.
 fn start_dialling(site: &Site, data: &str, key_file: &str, to: &Meddler) -> Running {
@@ -81,7 +81,9 @@ fn a_revoked_agent_does_not_fall_back_to_the_default_key() {
     fs::write(site.path("fleet.json"), fleet).unwrap();
     let mut manager = site.serve(&LISTEN);
     manager.listening();
-    run(&mut site.reading_command(&["revoke", "attic"])).code(0).stdout_has("so it stays in");
+    let mut revoke = program("tcpmon-manager");
+    revoke.args(["revoke", "attic", "--data"]).arg(site.path("manager"));
+    run(&mut revoke).code(0).stdout_has("so it stays in");
     manager.kill();
 
     let mut manager = site.serve(&LISTEN);
