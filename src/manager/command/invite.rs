@@ -138,6 +138,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         DELETE_KEYS.run(&data, name.as_str().as_bytes())?;
     }
     if let Err(error) = fleet {
+        // The agent stays in the fleet, which may have a default key file.
+        LOCK_OUT.run(&data, name.as_str().as_bytes())?;
         return Err(EarlyExit::Failed(Error::new(format!(
             "the key of {name} no longer works, but it is still in the fleet file, which has \
              errors:\n{error}"
