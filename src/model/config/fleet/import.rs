@@ -328,11 +328,18 @@ fn is_divider(line: &str) -> bool {
     line.chars().all(|c| c.is_whitespace() || ",;|-:=+".contains(c))
 }
 
+/// Returns whether `start`, the text before a line's first `://`, is a single word after a quote or
+/// a similar character. The line's first separator may then come after the URL.
+fn is_quoted_scheme(start: &str) -> bool {
+    let start = start.trim_start();
+    !start.starts_with(char::is_alphanumeric) && !start.contains([' ', '\t', '='])
+}
+
 /// Guesses the character that separates the cells of `line`, falling back to a space.
 fn detect_separator(line: &str) -> char {
     // Examine only the text before any URL, because a URL can contain separator characters.
     let end = match line.find("://") {
-        Some(offset) if line.starts_with(|c: char| c.is_ascii_alphanumeric()) => offset,
+        Some(offset) if !is_quoted_scheme(&line[..offset]) => offset,
         _ => line.len(),
     };
     let text = line[..end].trim_matches([' ', '\t', '\u{200b}']);
@@ -516,8 +523,10 @@ fn strip_brackets(word: &str) -> &str {
     let mut word = word.trim_start_matches(['(', ')', '<', '>', '`']);
     loop {
         word = word.trim_end_matches(['(', '<', '>', '`']);
+        let url = word.split_once("://").map_or("", |(_, url)| url);
+        let is_paired = url.contains('(') && url.matches(')').count() <= url.matches('(').count();
         match word.strip_suffix(')') {
-            Some(rest) if word.matches(')').count() > word.matches('(').count() => word = rest,
+            Some(rest) if !is_paired => word = rest,
             _ => return word,
         }
     }
@@ -590,12 +599,13 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
 /// Looks for a protocol name in a table row's cells other than the port column. Cells of more than
 /// three words are treated as prose and ignored.
 fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
-    let mut short_texts = Vec::new();
+    let mut words = Vec::new();
     for cell in cells.iter().filter(|cell| cell.text.split(' ').count() <= 3) {
-        // Only the scheme of a URL can name a protocol.
-        short_texts.push(cell.text.split_once("://").map_or(cell.text, |(scheme, _)| scheme));
+        // Skip web addresses, whose paths can contain any word.
+        let is_web_address = |word: &str| word.contains("http://") || word.contains("https://");
+        words.extend(cell.text.split(' ').filter(|word| !is_web_address(word)));
     }
-    find_protocol(&short_texts.join(" "))
+    find_protocol(&words.join(" "))
 }
 
 /// Converts a host and a port into a target address and the settings for probing it. A well-known

@@ -274,12 +274,22 @@ mod tests {
     const NAME: &str = "expected a name of 1 to 128 letters, digits, '.', '_' or '-'";
 
     #[test]
+    fn a_url_that_is_marked_as_udp_is_rejected() {
+        for text in ["log syslog://h:5514/udp", "| snmp | snmp://h:1161 (UDP) |"] {
+            let fleet = format!(r#"{{"targets":["{text}"]}}"#);
+            let problems = parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap_err();
+            assert!(problems[0].to_string().contains("is UDP"), "{}", problems[0]);
+        }
+    }
+
+    #[test]
     fn a_url_is_never_cut_short() {
         for (text, path) in [
             ("w http://h/wiki/Rust_(language)", "/wiki/Rust_(language)"),
             ("w (http://h/wiki/Rust_(language))", "/wiki/Rust_(language)"),
             ("w (http://h/wiki)", "/wiki"),
             ("3cx http://h/health?of=db,cache", "/health?of=db,cache"),
+            ("_web http://h/health?of=db,cache", "/health?of=db,cache"),
         ] {
             let fleet = format!(r#"{{"targets":["{text}"]}}"#);
             let fleet = parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap().to_json();
