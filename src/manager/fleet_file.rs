@@ -24,7 +24,7 @@ use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, Owner};
 #[doc(hidden)]
 pub use crate::compat::in_manager_fleet_file::*;
 
-/// Reads the fleet file as its owner. The output is `None` if the file does not exist.
+/// Reads the fleet file as its owner. Returns `None` if the file does not exist.
 pub const READ: FileOperation = FileOperation("@read", |path, _| {
     if !files::exists(path) {
         return Ok(None);

@@ -84,7 +84,7 @@ pub(crate) struct Month {
 }
 
 impl Month {
-    /// Parses the format `2026-11`.
+    /// Parses a month, such as `2026-11`.
     pub fn parse(text: &str) -> Option<Month> {
         let (year, month) = text.split_once('-')?;
         let days = days_from_civil(number(year, 1970..=9999)?, number(month, 1..=12)?, 1);

@@ -1,11 +1,12 @@
 //! Pre-shared keys, identities and their file formats.
 //!
 //! A [`Key`] is a 32-byte secret with an owner and access rights. A manager's master key never
-//! leaves the manager. Each agent's key is derived from it and the agent's name, so the key
-//! authenticates only that agent. The owner and rights are inputs to every derivation, so editing
-//! them in a key file yields a different key.
+//! leaves the manager. Each agent's key is derived from the master key and the agent's name, so the
+//! key authenticates only that agent. The owner and rights are inputs to every derivation, so
+//! editing them in a key file yields a different key.
 //!
-//! An [`Identity`] lets a program prove its ID, whether or not the link uses a key.
+//! An [`Identity`] is a secret that proves which installation a program belongs to, whether or not
+//! the link uses a key.
 //!
 //! Error messages and `Debug` output never include a secret.
 

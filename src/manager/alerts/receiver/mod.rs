@@ -535,9 +535,8 @@ impl Receiver {
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(notified) = self.state.notified.get(&outage.subject) else { return true };
-        // If the receiver already knows of this target's or agent's latest outage, it will get a
-        // normal recovery event. In that case, don't list that outage or any earlier ones
-        // separately.
+        // A receiver that was told about the latest outage will get a normal recovery event for it.
+        // Neither that outage nor an earlier one then needs an entry of its own.
         let last = finished_outages
             .iter()
             .rfind(|other| other.subject == outage.subject)

@@ -184,7 +184,7 @@ pub fn format_uptime(uptime: &Uptime) -> String {
 enum BarStyle {
     /// The target was down for at least a tenth of the bar's period.
     Down,
-    /// The bar covers a period from before the recorded history begins.
+    /// The bar's whole period is before the start of the recorded history.
     Empty,
     Maintenance,
     /// Some probes failed during the bar's period.

@@ -185,7 +185,8 @@ impl fmt::Display for Mailbox {
     }
 }
 
-/// Returns whether a character may appear unquoted in a header's word (RFC 5322, section 3.2.3).
+/// Returns whether a character may appear in an atom, which is an unquoted word in a mail header
+/// (RFC 5322, section 3.2.3).
 pub(crate) fn is_atom_char(char: char) -> bool {
     char.is_ascii_alphanumeric() || "!#$%&'*+-/=?^_`{|}~".contains(char)
 }

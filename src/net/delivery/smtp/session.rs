@@ -14,7 +14,7 @@ use crate::net::connection::{Connection, evaluate_tls, io_failure};
 use crate::net::http::{DeliveryError, Retry};
 use crate::sys::clock;
 
-/// Maximum length of a server's text in an error message.
+/// Maximum length of a server reply that is quoted in an error message.
 const QUOTED_REPLY_BYTES_MAX: usize = 200;
 /// How long to wait for the reply to QUIT, which does not affect the outcome.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);

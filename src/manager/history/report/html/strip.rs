@@ -9,8 +9,8 @@ use crate::manager::history::report::ledger::{Ledger, TimeTotals};
 use crate::manager::history::report::{Report, UnobservedRule};
 use crate::model::maintenance::Span;
 
-/// Maximum number of days in a chart of uptime bars. If the period is longer, only its last days
-/// are drawn.
+/// Maximum number of days in a chart of uptime bars. If the period is longer, only the most recent
+/// days are drawn.
 const DAYS_MAX: usize = 366;
 /// A chart is laid out for at least this many days, so that the bars of a short period are not too
 /// wide.

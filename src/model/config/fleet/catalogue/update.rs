@@ -67,8 +67,8 @@ impl Catalogue {
     }
 
     /// Returns whether the latest edit was made while the system clock was behind, and the clock
-    /// has since caught up. The clock is considered to have been behind if the edit has an earlier
-    /// timestamp than an edit before it.
+    /// has since caught up. The clock must have been behind if that edit's timestamp is older than
+    /// a previous edit's.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
