@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use super::*;
+use crate::model::key::Key;
 
 #[test]
 fn an_alert_is_a_program_a_url_or_a_private_file_with_one() {
@@ -35,4 +36,16 @@ fn an_invalid_alert_is_not_repeated() {
         let error = read_alert(&args).unwrap_err();
         assert!(error.starts_with("--alert: ") && !error.contains("t0ken"), "{error}");
     }
+}
+
+#[test]
+fn a_joined_manager_is_listed_only_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let key_file = dir.path().join("manager.key");
+    fs::write(&key_file, Key::new("attic".parse().unwrap(), [7; 32]).line()).unwrap();
+    fs::set_permissions(&key_file, fs::Permissions::from_mode(0o600)).unwrap();
+    let manager: HostPort = "10.0.0.7:65434".parse().unwrap();
+    let args = cli::parse(&PROGRAM, vec!["--manager".into(), manager.to_string().into()]).unwrap();
+    let joined = Joined { manager: manager.clone(), key_file };
+    assert_eq!(AgentOptions::read(&args, Some(joined)).unwrap().managers, [manager]);
 }

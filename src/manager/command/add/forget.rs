@@ -152,3 +152,18 @@ pub(in crate::manager::command) fn handle_forget(
     core.forget(&patterns, &names)?;
     Ok(String::new())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::parse_fleet;
+
+    #[test]
+    fn a_wildcard_also_forgets_the_targets_that_were_removed_earlier() {
+        let mut fleet = parse_fleet(br#"{"targets":["x2 h:1"]}"#, KeyRule::Waived).unwrap();
+        let selectors = ["x*".to_string()];
+        let removal = remove(&mut fleet, &selectors, &["x*"]).unwrap();
+        assert_eq!(removal.request(&selectors, &["x*"]), [FORGET, "x2", "x*", SEPARATOR]);
+        assert_eq!(removal.request(&selectors, &[]), [FORGET, "x2", SEPARATOR]);
+    }
+}

@@ -386,6 +386,10 @@ fn reports_show_the_days_that_a_certificate_has_left() {
     );
     let until = format!("\"cert_until\":{}", NOW.0 + 13 * 86_400 * S);
     assert!(report.json().contains(&until));
+
+    let before_renewal = run(dir.path(), &fleet(), SINCE, ago(15 * S)).unwrap().json();
+    let until = format!("\"cert_until\":{}", NOW.0 + 86_400 * S);
+    assert!(before_renewal.contains(&until), "{before_renewal}");
 }
 
 #[test]
