@@ -32,7 +32,7 @@ impl HeartbeatRoute {
         let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
         let call = parse_suffix(suffix);
         // Verify the secret even if the path's suffix is invalid, so that an unknown secret always
-        // gets a 404. In that case, pass `CheckIn::Start`, which changes no state.
+        // gets a 404. For an invalid suffix, pass `CheckIn::Start`, which changes no state.
         if !self.0.receive_heartbeat(secret, call.unwrap_or(CheckIn::Start)) {
             return HeartbeatRoute::not_found();
         }

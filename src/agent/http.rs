@@ -59,7 +59,8 @@ struct AgentWeb {
 /// Starts the HTTP server and returns the address that it is bound to.
 pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     let access = Arc::clone(&options.access);
-    // Each probe uses two file descriptors, so leave a third of them for the rest of the agent.
+    // Limit concurrent probes to a third of the file descriptor limit. Each probe uses two
+    // descriptors, so this leaves a third for the rest of the agent.
     let probes_max =
         open_files_limit().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
     let web = AgentWeb {

@@ -56,7 +56,7 @@ use spool::{RunPart, Spool};
 #[doc(hidden)]
 pub use crate::compat::in_agent::*;
 
-/// The hint that tells users how to join a manager.
+/// A hint that tells the user how to add this agent to a manager's fleet.
 const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";
 /// Maximum number of concurrent connections, authenticated or not. This allows two connections per
 /// manager, because the old and new connections can briefly overlap when a manager reconnects.

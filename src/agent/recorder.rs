@@ -25,9 +25,9 @@ pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
 /// After a target's probes start or stop failing, this many of its results are sent to managers
 /// urgently, because they may decide whether the target is declared up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// How often to record a target's TLS details and note again if they haven't changed. A note is a
-/// caveat, such as a redirect that was not followed. The interval must be under an hour, because a
-/// manager reads one hour of history at startup.
+/// How often to repeat a target's TLS details and its `note` in the records if they haven't
+/// changed. The `note` is a caveat, such as a redirect that was not followed. The interval must be
+/// under an hour, because a manager reads one hour of history at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
@@ -238,7 +238,8 @@ impl Recorder {
         self.spool.push(wall, &Body::Path { boot, up_ms, path });
     }
 
-    /// Writes a clock record unconditionally, as is needed at the start of an epoch.
+    /// Writes a clock record, which relates the wall clock to the host's uptime, even if the clock
+    /// has not been changed. Each epoch (run of the agent) needs one at its start.
     pub fn record_clock(&self, wall: Wall, mono: Mono) {
         let mut table = lock(&self.table);
         table.wall_offset = None;
@@ -300,9 +301,9 @@ impl Recorder {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }
 
-    /// Returns the number of targets whose names don't resolve, including those that are probed at
-    /// cached addresses. Targets without any address are counted only once at least one of them has
-    /// kept failing for `UNRESOLVED_AFTER`.
+    /// Returns the number of targets whose host names don't resolve. Targets that are still probed
+    /// at cached addresses always count. Targets without a cached address count only if resolution
+    /// has been failing for `UNRESOLVED_AFTER` for at least one of them.
     pub fn unresolved(&self, now: Mono) -> u64 {
         let table = lock(&self.table);
         let is_persistent =

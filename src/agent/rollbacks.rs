@@ -1,12 +1,14 @@
-//! Detects and handles runs that were restored from a snapshot.
+//! Detects and handles an agent being restored from a VM snapshot while it is running.
 //!
-//! When a virtual machine is restored together with its memory, the agent continues its run and
-//! reuses sequence numbers under which a manager already has different records. The agent detects
-//! this by comparing checksums, and [`ForkSearch`] finds the last record that both sides share. The
-//! records after it are sent to that manager under a new epoch, called a [`Fork`].
+//! When a virtual machine is restored together with its memory, the agent carries on in the same
+//! epoch (one run of the agent). It then reuses sequence numbers under which a manager already has
+//! different records. The agent detects this by comparing checksums, and [`ForkSearch`] finds the
+//! last record that both sides share. All later records are sent to that manager under a new epoch,
+//! called a [`Fork`].
 //!
-//! A fork only relabels records for one manager: their numbers, lines and files stay the same. A
-//! manager that reports false differences therefore can't affect other managers.
+//! A fork only changes the epoch under which one manager receives the records. Their sequence
+//! numbers, contents and files stay the same. A manager that falsely reports a mismatch therefore
+//! can't affect other managers.
 
 use super::spool::{RunPart, Spool};
 use crate::model::Epoch;
@@ -38,8 +40,8 @@ pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     let mut starts = vec![(0, run.range.epoch)];
     let own_forks = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
     starts.extend(own_forks.map(|fork| (fork.after, fork.epoch)));
-    // Use a stable sort. If two forks start at the same sequence number, the newer one must stay
-    // last, so that the records that follow are assigned to it.
+    // Use a stable sort. If two forks (changes of epoch ID after a snapshot restore) start at the
+    // same sequence number, the newer fork must stay last, so that it gets the records that follow.
     starts.sort_by_key(|(after, _)| *after);
 
     let mut parts = Vec::with_capacity(starts.len());

@@ -238,7 +238,8 @@ impl Export {
             Some(outbox) => outbox,
             None => outbox.insert(self.open_outbox(manager)?),
         };
-        // Results that are still in the outbox belong to a batch whose delivery failed.
+        // If the outbox still holds results, their delivery failed. Retry them instead of reading a
+        // new batch.
         let has_more = outbox.results > 0 || self.collect(manager, outbox)?;
         self.deliver(manager, outbox)?;
         self.commit_batch(manager, outbox);

@@ -89,13 +89,15 @@ impl Hasher for QuickHash {
         self.mix(u64::from_le_bytes(*last_word));
     }
 
-    /// Adds the terminator of a string. It is the same for every string, so it needs no mixing.
+    /// Hashes the terminator byte that follows a string. A plain XOR is enough, because the byte is
+    /// the same for every string.
     #[inline]
     fn write_u8(&mut self, byte: u8) {
         self.0 ^= u64::from(byte);
     }
 
-    /// Adds the length of a slice. It is mixed together with the bytes that follow.
+    /// Hashes the length prefix of a slice. A plain XOR is enough, because the state is mixed when
+    /// the slice's bytes are hashed next.
     #[inline]
     fn write_usize(&mut self, len: usize) {
         self.0 ^= (len as u64).rotate_right(8);

@@ -102,8 +102,9 @@ impl Sample {
 
     /// Returns whether the lookup of the target's host name got no response from any name server.
     ///
-    /// This is assumed if the probe failed on the agent's side before a lookup completed. The
-    /// result is therefore meaningless for a target that is given as an IP address.
+    /// This is inferred from the probe having failed on the agent's side without a completed
+    /// lookup. The return value is therefore meaningless for a target that is given as an IP
+    /// address, which needs no lookup.
     pub fn is_unresolved(&self) -> bool {
         let is_local =
             self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);

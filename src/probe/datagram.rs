@@ -70,8 +70,8 @@ pub(super) fn run(
         return Ok(sample);
     }
 
-    // Probe again if the target's IP addresses have changed. If the probe failed, first wait for a
-    // fresh DNS lookup. If it succeeded, check for a change without waiting.
+    // Repeat the probe if the target's IP addresses have changed since it started. After a failure,
+    // wait for a fresh DNS lookup to find out. After a success, check without waiting.
     let has_failed = !sample.ok();
     let wait = if has_failed { request.target.timeout / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);

@@ -63,7 +63,8 @@ fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, Strin
             }
             failed = Some(more_informative(failed, finding));
             if pending.is_empty() {
-                // No reply can arrive any more, so send the next request early.
+                // All requests sent so far have failed, so there is no reply to wait for. Send the
+                // next request early.
                 next_send = next_send.min(clock::mono().after(RETRY_PAUSE));
             }
         }

@@ -70,9 +70,9 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The value of `since_run` for a manager that connects for the first time. This is normally
-    /// the number of the agent's current run. If the list of managers was lost, it is 0, because a
-    /// seemingly new manager may have connected during any earlier run.
+    /// The `since_run` (the agent run in which a manager first connected) to give to a new manager.
+    /// This is normally the number of the agent's current run. If the list of managers was lost, it
+    /// is 0, because a seemingly new manager may have connected during any earlier run.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -83,11 +83,12 @@ pub struct KnownManagers {
 
 impl KnownManagers {
     /// Loads the list of managers from `dir`. `run` is the 1-based number of the agent's current
-    /// run.
+    /// run. Each start of the agent begins a new run.
     ///
     /// A corrupt file is renamed, and the list is rebuilt as managers connect. The agent's first
-    /// run always creates the file, so if a later run finds none, the file was lost. Managers that
-    /// are added after such a loss may have connected before, so their `since_run` is set to 0.
+    /// run always creates the file, so if it is missing in a later run, it was lost. After such a
+    /// loss, a seemingly new manager may have connected before. Its `since_run` (the run in which
+    /// it first connected) is therefore set to 0.
     pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
         let path = dir.join("managers.json");
         let saved = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
@@ -455,8 +456,8 @@ fn whole_run(run: Epoch) -> RunPart {
 }
 
 impl KnownManager {
-    /// Splits a run into the epochs under which this manager receives its records. A run has
-    /// several epochs if the agent's host was restored from a snapshot.
+    /// Splits the records of an agent run into parts, each of which is sent to this manager under
+    /// its own epoch ID. A run has several parts if the agent's host was restored from a snapshot.
     fn parts(&self, run: RunPart) -> Vec<RunPart> {
         rollbacks::parts(&self.forks, run)
     }

@@ -74,8 +74,8 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> boo
     has_resumed
 }
 
-/// Returns whether the manager has yet to acknowledge any record in this session, although it has
-/// had enough time.
+/// Returns whether the manager has acknowledged no records in this session, although records have
+/// been waiting for at least `UNDELIVERED_AFTER`.
 fn has_delivered_nothing(session: &Session) -> bool {
     let flow = &lock(&session.shared).flow;
     let waited = flow.unacknowledged_for(clock::mono());

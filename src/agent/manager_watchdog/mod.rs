@@ -85,8 +85,8 @@ impl Watchdog {
         let absence = now.since(last_contact);
         let condition = if absence >= ALERT_AFTER { Condition::Away } else { Condition::Fine };
         let is_due = if self.notified.is_some() {
-            // Just after a restart, the absence is short even if no manager has connected, so
-            // require an actual contact before reporting a recovery.
+            // Report a recovery only if a manager has actually made contact. Just after a restart,
+            // `absence` is short even if no manager has connected.
             condition == Condition::Fine && last_contact > Mono(0)
         } else {
             if absence + ONLINE_FOR >= ALERT_AFTER && is_online() {

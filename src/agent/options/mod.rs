@@ -114,7 +114,8 @@ impl AgentOptions {
     pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, EarlyExit> {
         let mut managers = manager_addresses(args)?;
         if let Some(joined) = &joined {
-            // Two connections to the same manager would keep replacing each other.
+            // Don't add the manager if it is already on the command line. Two connections to the
+            // same manager would keep replacing each other.
             if !managers.contains(&joined.manager) {
                 managers.push(joined.manager.clone());
             }

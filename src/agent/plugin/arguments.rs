@@ -87,7 +87,7 @@ TCP|0||||";
 /// The settings of a check.
 #[derive(Debug)]
 pub struct Check {
-    /// The label that starts the output, such as `TCP`.
+    /// The service name that the plugin prints at the start of its output, such as `TCP`.
     pub service: String,
     /// A host name, an IP address, or the absolute path of a Unix socket.
     pub host: &'static str,

@@ -152,7 +152,7 @@ impl PoolState {
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// Returns the number of idle workers that will have woken up by `tick`.
+    /// Returns the number of idle workers that are due to wake up at or before the time `tick`.
     fn awake_by(&self, tick: Mono) -> usize {
         self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count()
     }
@@ -161,8 +161,8 @@ impl PoolState {
     /// up in time for it. Only the next two probes are considered.
     fn first_uncovered_tick(&mut self) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().enumerate() {
-            // `earlier_ticks` probes are due before this one, and each needs its own worker. Check
-            // whether that leaves a worker for this probe.
+            // `earlier_ticks` is the number of probes that are due before this one, and each needs
+            // its own worker. Check whether that leaves a worker for this probe.
             if self.awake_by(tick) <= earlier_ticks {
                 return Some(tick);
             }

@@ -70,8 +70,8 @@ impl Prober {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
             pool.saved_changes = pool.path.held_changes;
             let mut lines = String::new();
-            // Record 1 is a clock record, from which `restore` can tell whether the host has
-            // rebooted. The results follow it.
+            // Number the results from 2, because record 1 is a clock record. `restore` uses that
+            // record to tell whether the host has rebooted.
             for (seq, (_, sample)) in (2..).zip(pool.path.held()) {
                 if lines.is_empty() {
                     let HostUptime { boot, up_ms } = uptime_at(clock::mono());
@@ -127,8 +127,9 @@ impl Prober {
             if !pool.schedule.is_new(index) {
                 continue;
             }
-            // The target was removed or changed. Some of its failures may still be buffered while
-            // their cause is determined. That is no longer possible, so record them now.
+            // The target was removed or changed. Some of its failed results may still be buffered,
+            // waiting to be attributed to either the target or the agent's network. That can no
+            // longer be decided, so record them now.
             for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
                 self.recorder.record_result(&job.target, sample, job.started);
             }
@@ -251,8 +252,8 @@ fn wall_at(at: Mono) -> Wall {
     clock::wall().before(clock::mono().since(at))
 }
 
-/// Tells the schedule whether a probe's connection was accepted. If the schedule concludes that the
-/// server is rate limiting connections, appends a hint to the probe's failure message.
+/// Tells the probe scheduler whether a probe's connection was accepted. If the scheduler concludes
+/// that the server is rate limiting connections, appends a hint to the probe's failure message.
 pub(super) fn record_connect_outcome(
     pool: &mut PoolState,
     job: &Job,

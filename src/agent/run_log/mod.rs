@@ -55,7 +55,8 @@ pub struct RunLog {
 }
 
 impl RunLog {
-    /// Loads the list from the data directory. A corrupt file is renamed and ignored.
+    /// Loads the list of the agent's runs from the data directory. A corrupt file is renamed and
+    /// ignored.
     pub fn open(dir: &Path) -> Result<RunLog> {
         let path = dir.join("runs.json");
         let runs = files::load_state(&path, "a list of runs")?;

@@ -374,8 +374,8 @@ impl Spool {
         let mut appender = lock(&self.appender);
         match appender.end_sync(job) {
             Ok(true) => {}
-            // A write failed while this sync was running, and the segments that it covered were
-            // abandoned. Ignore its result.
+            // Ignore the result of this sync, because a write failed while it was running and the
+            // segments that it covered were abandoned.
             Ok(false) => return,
             Err(error) => return self.handle_disk_error(&mut appender, &error),
         }

@@ -183,8 +183,8 @@ pub fn span_of(line: &str) -> SeqSpan {
 }
 
 /// Returns `lines`, preceded by a gap record if any records are missing between sequence number
-/// `last` and the first line. This can happen because the queue drops records once every manager
-/// has received them.
+/// `last` and the first line. Records can be missing because the queue drops them once every
+/// manager has received them.
 pub fn with_leading_gap(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {

@@ -220,7 +220,8 @@ impl Spool {
         let text = summary(&header, lines.as_bytes(), &in_flight);
         let fits = limits.write(&text);
         let took = clock::mono().since(began);
-        // Limit the writes to about 2 KB per second, to reduce flash wear, and to 5% of the time.
+        // Delay the next write, so that writing averages at most about 2 KB per second (to reduce
+        // flash wear) and takes at most 5% of the time.
         let delay = Duration::from_millis(text.len() as u64 / 2).max(RESERVE_EVERY).max(took * 20);
         limits.next_reserve_write = began.after(delay);
         let mut queue = lock(&self.queue);

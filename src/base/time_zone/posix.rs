@@ -87,8 +87,9 @@ impl Rule {
             let start_s = dst.start.local(year) - self.standard.seconds;
             let end_s = dst.end.local(year) - dst.offset.seconds;
             for (from_s, offset) in [(start_s, &dst.offset), (end_s, &self.standard)] {
-                // If DST lasts all year, it ends and restarts at the same instant. The range
-                // includes `latest.from_s` so that the restart overrides the end.
+                // If DST lasts all year, one year's DST ends at the same instant as the next year's
+                // starts. Accept a transition at exactly `latest.from_s`, so that this start
+                // overrides the end.
                 if (latest.from_s..=at_s).contains(&from_s) {
                     latest = Era { from_s, offset };
                 }

@@ -72,8 +72,8 @@ pub(super) struct AnnouncedTarget {
     pub announced: Option<TimedCondition>,
     /// The last announced condition of the target's TLS certificate.
     pub certificate: Option<TimedCondition>,
-    /// What was last announced about whether the target has a partial outage, such as being down
-    /// for only some of its agents.
+    /// The last announced condition regarding partial outages. In a partial outage, for example,
+    /// the target is down for only some of its agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
@@ -225,9 +225,11 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the targets that test the uplink of `row`'s agent, as agent-target pairs. The list
-    /// is empty if `row` is a heartbeat check, because an uplink outage doesn't suppress heartbeat
-    /// failures.
+    /// Returns the targets that test an agent's uplink, as agent-target pairs. The agent is the one
+    /// in the pair `row`.
+    ///
+    /// The list is empty if the target in `row` is a heartbeat check, because an uplink outage
+    /// doesn't suppress heartbeat failures.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -240,9 +242,9 @@ impl Board {
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.timelines.row(row).state() {
             State::Stale => false,
-            // If the state is still unknown, treat the pair as being probed only if its latest
-            // probe failed. The target may then be down, but without enough failures yet to confirm
-            // it.
+            // If the state is still unknown, count this agent-target pair as being probed only if
+            // its latest probe failed. In that case the target may be down, but has not yet failed
+            // often enough to confirm it.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
         });

@@ -122,7 +122,8 @@ impl Board {
         let link = self.agents[agent].link.as_ref();
         let suffix = duration_suffix(change);
         let description = match (is.condition, was.condition) {
-            // A reconnected agent still counts as away until its results arrive.
+            // An agent that has reconnected keeps the `Away` condition until its results arrive, so
+            // describe it as connected but not delivering results.
             (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
                 match self.lost_targets_of(agent).as_slice() {
                     [] => NOT_DELIVERING.to_string(),
@@ -154,9 +155,10 @@ impl Board {
         format!("agent {} {description}", self.agents[agent].name)
     }
 
-    /// Describes an agent's loss of connectivity, worded to follow "agent NAME". Lists the targets
-    /// that test the agent's uplink or, if it has none, the measured network fault and the targets
-    /// whose latest probe did not succeed.
+    /// Describes an agent's loss of connectivity, worded to follow "agent NAME".
+    ///
+    /// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
+    /// network fault that the agent measured, and the targets whose latest probe did not succeed.
     fn describe_uplink_down(&self, agent: AgentNo) -> String {
         let anchors: Vec<&str> = self.plan.anchors[agent]
             .iter()
@@ -218,7 +220,9 @@ fn duration_suffix(change: &Change) -> String {
     let lasted = format_incident_length(change.counted());
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
-        // Late results show that the new condition began before the one that was announced.
+        // Results that arrived late show that the new condition began before the previously
+        // announced one. The announced condition never really applied, so don't give a duration for
+        // it.
         _ if is.since < was.since => ", and has been all along".to_string(),
         (was, Condition::Slow) => format!(", after {lasted} {was}"),
         (was @ (Condition::Slow | Condition::Flapping), _) => format!(" after {lasted} {was}"),

@@ -166,7 +166,9 @@ impl Board {
         self.announce(SubjectIndex::PartialOutage(target), partial_outage, now);
         self.update_failing(target);
 
-        // These conditions can end without new input, so check again in the next round.
+        // Evaluate the target again in the next round if it is waiting for an agent's backlog, its
+        // announcement is being delayed, or it is flapping. Each of these can end without new
+        // input.
         if waits_for_backlog || is_held || self.timelines.target(target).flapping(now).is_some() {
             self.dirty.targets.insert(target);
         }

@@ -31,8 +31,9 @@ impl Board {
             timeline.changes.iter().find(|(_, state)| state.is_responding().is_some());
         let Some((first_result, _)) = first_result else { return };
 
-        // The timeline is only complete from `horizon` on. Recompute the gaps in the measurements
-        // after that time, because late results may have filled some of them.
+        // Recompute the periods without results from `horizon` on, because late results may have
+        // filled some of them. Keep the earlier periods as they are, because the timeline is
+        // incomplete before `horizon`.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in old_gaps.iter().filter(|gap| gap.from < horizon) {

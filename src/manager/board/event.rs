@@ -131,8 +131,9 @@ impl Board {
     pub(super) fn restore_announced(&mut self) {
         let saved = self.saved_state.take();
         let catalogue = Arc::clone(&self.catalogue);
-        // The saved state lists the outages that were already recorded. Any other outage was missed
-        // during the restart, so its notification must not be suppressed.
+        // Clear `is_new`, which would suppress notifications for past outages. The saved state
+        // lists the outages that were already recorded, so any other outage was missed during the
+        // restart and still needs a notification.
         if saved.is_some() {
             for target in &mut self.targets {
                 target.is_new = false;
@@ -206,7 +207,8 @@ impl Board {
         self.push_event(text, None, now);
     }
 
-    /// Adds an event for a change. If the target is muted, the reason is appended to the text.
+    /// Adds an event that describes `change` to the event log. If the affected target is muted, the
+    /// reason for muting it is appended to the event's text.
     pub(super) fn push_change(&mut self, change: Change, now: Wall) {
         let change = self.without_gaps(change);
         let mut text = self.describe_change(&change, now);
@@ -264,7 +266,8 @@ impl Board {
     ) -> bool {
         let target_state = &self.targets[target];
         let mut unrecorded = self.timelines.target(target).outages();
-        // An outage that ends at `Wall(u64::MAX)` is still ongoing.
+        // Keep only the outages that have ended and have not been recorded yet. An ongoing outage
+        // has the end time `Wall(u64::MAX)`.
         unrecorded
             .retain(|outage| outage.until < Wall(u64::MAX) && !target_state.has_recorded(outage));
         let (certain, pending): (Vec<Span>, Vec<Span>) =
@@ -299,9 +302,9 @@ impl Board {
         self.targets[target].is_new || self.timelines.target(target).flapped_before(outage.from)
     }
 
-    /// Records a finished outage, and emits an event for it if it was never announced. A muted or
-    /// suppressed outage gets no event, and the sequence number 0, so that no receiver is notified
-    /// of it.
+    /// Records a finished outage, and emits an event for it if it was never announced. If the
+    /// outage is muted or suppressed, no event is emitted and the outage is recorded with sequence
+    /// number 0, so that no receiver is notified of it.
     fn record_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
         let Span { from, until } = outage;
         // Use the target's mute state at the end of the outage, because that is when the
@@ -323,8 +326,8 @@ impl Board {
         outages.push(finished);
     }
 
-    /// Announces the target's recovery from its last announced outage, if a new outage has already
-    /// begun.
+    /// If the target has recovered from its last announced outage and has already gone down again,
+    /// announces that recovery.
     pub(super) fn announce_previous_recovery(&mut self, target: TargetNo, now: Wall) {
         let timeline = self.timelines.target(target);
         if timeline.state() != State::Down || timeline.flapping(now).is_some() {

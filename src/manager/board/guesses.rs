@@ -14,8 +14,9 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// Minimum number of targets that must fail for two agents at different locations before the
-/// failures are blamed on the targets rather than on an agent's internet connection.
+/// Minimum number of targets that two agents at different locations must both fail to reach. Below
+/// this number, the failures are not taken as evidence that the targets, rather than an agent's
+/// internet connection, are at fault.
 const SHARED_MIN: usize = 2;
 /// How often to compare an agent's suspected internet outage with the results of other agents,
 /// which may disprove it.
@@ -74,8 +75,8 @@ impl Board {
                 self.agents[index].guess = None;
                 continue;
             };
-            // A review that is further away than the longest interval means that the clock was set
-            // back.
+            // Also re-examine the suspected outage now if `review_at` is more than
+            // `REPEAT_INTERVAL` in the future. That can only happen if the clock was set back.
             let is_due = now >= guess.review_at || guess.review_at.since(now) > REPEAT_INTERVAL;
             if is_due {
                 guess.is_overruled = self.has_witness(index, guess.since);
@@ -92,9 +93,10 @@ impl Board {
 
     /// Returns the internet outage that an agent suspects, if any.
     ///
-    /// An agent stops reporting its suspicion once the manager has overruled it. The suspicion is
-    /// still returned for as long as the agent has no router to ping, so that the manager keeps
-    /// rechecking its decision and repeating it to the agent.
+    /// An agent stops reporting a suspected outage once the manager has told it that its connection
+    /// works. This function keeps returning that outage for as long as the agent has no router to
+    /// ping. The manager therefore keeps rechecking that the connection works, and keeps telling
+    /// the agent so.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {

@@ -96,8 +96,8 @@ pub(super) struct LiveRow {
     pub is_skipped: bool,
     /// Whether this agent-target pair is queued for the next evaluation round.
     pub is_dirty: bool,
-    /// The time of the next check for whether the latest result is too old to use, or zero if no
-    /// check is scheduled.
+    /// When to next check if the latest result has become too old to use. Zero if no check is
+    /// scheduled.
     pub stale_timer_at: Wall,
     /// The most recent results, oldest first.
     pub recent: VecDeque<CompactLatency>,
@@ -179,8 +179,9 @@ impl LiveRow {
         }
     }
 
-    /// Stores the certificate and the address scope from `sample`. Also stores the sample's latency
-    /// and error, unless the agent has already reported a newer result.
+    /// Stores the certificate from `sample`, and the scope of the probed address (such as private
+    /// or public). Also stores the sample's latency and error, unless the agent has already
+    /// reported a newer result.
     pub fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
             self.resolved_scope = Some(AddressScope::classify(addr.ip(), |_| false));
@@ -213,8 +214,9 @@ impl LiveRow {
         let is_success = result.why.is_none();
         self.reported = true;
 
-        // Compare success or failure as well as the timestamp, because different results share a
-        // timestamp if the agent's clock has stopped.
+        // Treat the result as a duplicate of the last one only if both the timestamp and the
+        // outcome (success or failure) match. The timestamp alone isn't enough, because different
+        // results share one if the agent's clock has stopped.
         let is_duplicate = self
             .last
             .as_ref()
@@ -236,8 +238,8 @@ impl LiveRow {
         let streak = Streak {
             answered_us: is_success.then_some(result.us),
             packets: None,
-            // Count consecutive successes as one result, because only the latency of the last one
-            // is known.
+            // Count a series of successful probes as one result, because only the last probe's
+            // latency is known.
             count: if is_success { 1 } else { new_results.max(1) },
             since: manager_time(since),
         };
@@ -331,8 +333,8 @@ impl LiveRow {
     }
 
     /// Prepares this agent-target pair for a full re-evaluation by marking its timelines as
-    /// changed. Also resets `is_dirty` and `stale_timer_at`, so that the pair can be queued and its
-    /// timer set again.
+    /// changed. Also resets `is_dirty` and `stale_timer_at`, so that the pair can be queued for
+    /// evaluation again, and can get a new timer for when its latest result becomes too old to use.
     pub fn invalidate(&mut self) {
         self.mark_changed();
         self.is_dirty = false;
@@ -394,8 +396,8 @@ impl LiveRow {
     }
 }
 
-/// Returns the number of intervals in `elapsed`, rounded to the nearest integer to allow for jitter
-/// in probe times.
+/// Returns `elapsed` divided by `interval`, rounded to the nearest integer to allow for jitter in
+/// probe times.
 fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
     let interval_ms = millis(interval);
     let count = millis(elapsed).saturating_add(interval_ms / 2) / interval_ms.max(1);

@@ -133,8 +133,8 @@ pub struct Board {
     /// The sequence number that was last assigned to a finished outage. Muted and suppressed
     /// outages are not numbered.
     ended: u64,
-    /// The announcements that were saved before a restart, if any. They are kept here until the
-    /// first fleet configuration is applied.
+    /// The recent events and last announced states that were saved before the manager restarted, if
+    /// any. They are kept here until the first fleet configuration is applied.
     saved_state: Option<SavedAnnouncements>,
     catalogue: Arc<Catalogue>,
     /// Finished outages of removed targets, kept so that they are not announced again if the target
@@ -146,7 +146,8 @@ pub struct Board {
     /// The condition of each alert receiver and export, or `None` if it is unknown. The string
     /// gives the reason if the receiver or export is failing.
     pub receivers: BTreeMap<Subject, (Option<TimedCondition>, String)>,
-    /// The manager's name, or `None` while the manager is not storing incoming results.
+    /// The manager's name while it is storing incoming results, and `None` otherwise. It is used to
+    /// report that the manager is healthy.
     pub storing_manager: Option<Name>,
     /// The fleet's time zone.
     zone: Zone,

@@ -102,8 +102,8 @@ impl Board {
     }
 }
 
-/// Returns whether a target may still be down from the location of an agent that has no current
-/// result for it. `row` is that agent's timeline for the target.
+/// Returns whether a target may still be down as seen by one agent, which has no current result for
+/// it. `row` is that agent's timeline for the target.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
         // After a restart, some agents report later than others. Until this agent reports, assume

@@ -16,7 +16,8 @@ impl Board {
     ///
     /// A renamed target keeps its state, but a renamed agent does not.
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
-        // `Wall(0)` means that this is the first fleet configuration since the manager started.
+        // Set `started_at` if it is still `Wall(0)`, which means that this is the first fleet
+        // configuration since the manager started.
         if self.started_at == Wall(0) {
             self.started_at = now;
         }

@@ -49,15 +49,16 @@ impl Board {
 /// the `selected` targets.
 fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) -> LinkState {
     let mut restricted = link.clone();
-    // Hide the reason for the rejection, because it can quote other targets' addresses.
+    // Hide the reason why the agent rejected its configuration, because that text can include the
+    // addresses of targets that are not selected.
     if let Some(reason) = &mut restricted.rejected {
         reason.clear();
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
     // `link.unresolved` counts all targets whose host names can't be resolved, but `link.stale` may
-    // name only some of them. Assume that any selected target with a host name could be among the
-    // rest.
+    // list only some of them. Assume that any selected target with a host name could be one of the
+    // unlisted ones.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let with_host_name =
         selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));

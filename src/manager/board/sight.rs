@@ -30,7 +30,7 @@ pub struct BlindSpot<'a> {
     pub(crate) target: &'a Name,
     pub(crate) agent: &'a Name,
     pub(crate) cause: Blindness,
-    /// A description of the cause. It may contain untrusted text.
+    /// Describes why the agent can't check the target. It may contain untrusted text.
     pub(crate) reason: &'a str,
     /// When the target's state became stale (no recent results) or unknown.
     pub(crate) since: Wall,
@@ -49,7 +49,7 @@ pub struct BlindSpot<'a> {
 /// Whether the manager can tell what state a target is in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Visibility {
-    /// The target's state has been known since the given time.
+    /// The manager has been able to tell the target's state since the given time.
     Visible(Wall),
     /// The manager can't tell the target's state: it is stale or unknown, or no agent has confirmed
     /// it yet.
@@ -99,13 +99,13 @@ impl Board {
     /// was not running. A replay of stored history raises no "target can't be checked" alert for
     /// such a gap.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // Also accept a gap if the agent was disconnected and has never reported on the target,
-        // because the target may not have been in the fleet yet.
+        // Also treat the gap as harmless if the agent was disconnected and has never reported on
+        // the target, because the target may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
-    /// Builds the report that the agent of the agent-target pair `index` can't check its target.
-    /// `since` is when the target's state became stale or unknown.
+    /// Builds a `BlindSpot` for the agent-target pair `index`, describing why the agent can't check
+    /// the target. `since` is when the target's state became stale or unknown.
     fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'_> {
         let Diagnosis { cause, due } = diagnosis;
         let row = &self.rows[index];
@@ -125,8 +125,8 @@ impl Board {
         }
     }
 
-    /// Collects the facts needed to diagnose why the agent of the agent-target pair `index` can't
-    /// tell the target's state. `lost_at` is when that state became stale or unknown.
+    /// Collects the facts needed to diagnose why an agent can't tell a target's state. `index`
+    /// identifies the agent-target pair, and `lost_at` is when its state became stale or unknown.
     fn evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
         let row = &self.rows[index];
         let agent = &self.agents[self.plan.agents[index]];
@@ -175,7 +175,8 @@ impl Board {
             target_state.lost_at.get_or_insert(now);
             self.dirty.lost.insert(target);
         } else {
-            // `Wall(0)` means that the target's state has never been known before.
+            // Record the time if the target's state has just become known, either again or for the
+            // first time. `Wall(0)` means that it has never been known before.
             if target_state.lost_at.take().is_some() || target_state.visible_at == Wall(0) {
                 target_state.visible_at = now;
             }
@@ -183,8 +184,8 @@ impl Board {
         }
     }
 
-    /// Returns the status of the target `name`: its state is known, its state is unknown, it is
-    /// muted, or it has been removed.
+    /// Returns whether the manager can tell what state the target `name` is in. Muted targets and
+    /// removed targets each get a separate result.
     pub(super) fn visibility(&self, name: &Name) -> Visibility {
         let Some(target) = self.plan.target_index(name) else {
             return self.unassigned_visibility(name);
@@ -333,8 +334,8 @@ impl LiveAgent {
         self.announced.is_some_and(|fact| fact.condition == condition)
     }
 
-    /// Returns whether this agent's announced problem, such as a disconnection, already explains
-    /// why the agent can't check `target`.
+    /// Returns whether the problem that was last announced for this agent, such as a disconnection,
+    /// already explains why the agent can't check `target`.
     fn explains(&self, cause: Blindness, target: &Name) -> bool {
         let Some(announced) = self.announced else { return false };
         let Some(link) = &self.link else { return false };
@@ -344,9 +345,10 @@ impl LiveAgent {
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A storage problem doesn't explain why a target can't be checked. The agent's other
-            // problems might, but they were never announced, because a notification names only the
-            // most severe problem.
+            // If the agent has a storage problem, that is the problem that was announced, because a
+            // notification names only the most severe one. A storage problem doesn't explain why a
+            // target can't be checked, so return `false` even if one of the agent's unannounced
+            // problems would explain it.
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,

@@ -98,8 +98,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the period of the agent's latest disconnection, if it was classified as an
-    /// unexplained outage at the agent's location. Each disconnection is returned only once.
+    /// Returns the period of the agent's latest disconnection, if it is assumed to be an outage at
+    /// the agent's location that no record explains. Each disconnection is returned only once.
     pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
         self.agent_mut(agent)?.site.unsaved.take()
     }
@@ -115,7 +115,8 @@ impl Board {
         let is_pending = agent.site.lost_at.is_some() || !agent.has_caught_up(link, now);
         is_pending
             && link.backlog_end.is_some()
-            // A shorter absence is an ordinary restart, which needs no explanation.
+            // Don't wait for the cause of a disconnection that was shorter than `RESTART_MAX`,
+            // because it counts as an ordinary restart.
             && link.since.since(away.since) >= RESTART_MAX
             && now.since(link.since) < CAUSE_WITHIN
     }
@@ -145,8 +146,9 @@ impl Board {
         }
 
         if is_announced && length >= RESTART_MAX {
-            // Log the cause of the disconnection as a separate event. The reconnection has already
-            // been announced, before the agent's backlog of records revealed the cause.
+            // Log the cause of the disconnection as a separate event. The reconnection event
+            // couldn't include it, because the cause only became known once the agent had delivered
+            // its backlog of records.
             if let Some(causes) = describe_causes(&self.site_outages(index, span, now)) {
                 let name = &self.agents[index].name;
                 self.log_event(format!("agent {name} has caught up: {causes}"), now);
@@ -157,8 +159,8 @@ impl Board {
     /// Returns whether an agent's disconnection during `span` suggests an unrecorded outage at its
     /// location.
     ///
-    /// Unless an outage is already recorded for `span`, one is assumed if the agent stopped
-    /// probing. If the agent kept probing, an outage is assumed only if there is no evidence that
+    /// Returns `false` if an outage is already recorded for `span`. Otherwise, returns `true` if
+    /// the agent stopped probing. If it kept probing, returns `true` unless there is evidence that
     /// its internet connection worked, or that the manager itself was suspended or offline.
     fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         let timeline = self.site_timeline(index, now);
@@ -200,8 +202,9 @@ impl Board {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // Assume that the internet connection worked if the agent was able to detect a failure. For
-        // that, it needs a router to ping, and a target or manager with a public address.
+        // The agent recorded no outage, so assume that its internet connection worked, provided
+        // that the agent could have detected one. To detect an outage, it needs a router to ping,
+        // and a target or manager with a public address.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -227,8 +230,8 @@ impl Board {
         for other in AgentNo::all(&self.agents).filter(|other| *other != index) {
             let agent = &self.agents[other];
             if agent.name.as_str() == BUILT_IN {
-                // The built-in agent runs on the manager's host, so it shares the manager's
-                // outages.
+                // The built-in agent runs on the manager's host. If it had an outage during `span`,
+                // the manager was offline too.
                 if !self.site_outages(other, span, now).is_empty() {
                     return true;
                 }
@@ -241,8 +244,8 @@ impl Board {
                     lost_at.any(|at| at.since(span.from).max(span.from.since(at)) < SIGNIFICANT);
             }
         }
-        // Blame the manager if another agent was lost at about the same time, and no remote agent
-        // stayed connected.
+        // Blame the manager if another agent disconnected at about the same time, and no remote
+        // agent stayed connected.
         others_lost && !others_stayed
     }
 

@@ -64,9 +64,9 @@ pub struct OverallStatus {
     pub state: State,
     /// When the target entered its current state, if known.
     ///
-    /// For a state other than up, slow or down, this is the latest time at which any of the agents
-    /// that report this state entered it. An agent is considered to enter the stale state at the
-    /// time of its last result.
+    /// For a state other than up, slow or down, each agent that reports the state may have entered
+    /// it at a different time, and the latest of these times is used. For the stale state (no
+    /// recent results), an agent's time is that of its last result.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
@@ -74,7 +74,8 @@ pub struct OverallStatus {
     pub cert_due: bool,
     /// Whether the target is responding overall, but is down for some agents.
     pub is_partly_down: bool,
-    /// The start of the partial outage, if one has been announced.
+    /// When the target went down for only some of its agents, or `None` if no such partial outage
+    /// has been announced.
     pub partial_outage_since: Option<Wall>,
     /// Whether the state is unknown only because the target is a heartbeat check that is waiting
     /// for its first check-in.

@@ -63,8 +63,9 @@ impl Board {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns the visibility of a target that no agent probes: `Muted` if it is muted, `Removed`
-    /// if it is no longer in the fleet, and otherwise `Lost`, which means that it can't be checked.
+    /// Returns why the manager can't tell the state of a target that no agent probes: `Muted` if
+    /// the target is muted, `Removed` if it is no longer in the fleet, and otherwise `Lost` (it
+    /// can't be checked).
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,
@@ -85,8 +86,9 @@ impl UnassignedTarget {
         }
     }
 
-    /// Builds the report that this target can't be checked. The report is due after a grace period,
-    /// which is longer if the target's agent has been invited but has not joined yet.
+    /// Builds the report that this target can't be checked because no agent probes it. The report
+    /// is due after a grace period, which is longer if the target's agent has been invited but has
+    /// not joined yet.
     fn blind_spot(&self) -> BlindSpot<'_> {
         let cause = Blindness::Unassigned;
         let (reason, grace) = if self.awaits_invited_agent {

@@ -31,8 +31,9 @@ use crate::sys::threads::lock;
 /// files. Only whole segments can be deleted, so each should be a small part of the share.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Compaction preserves the exact recovery time of at most this many isolated probe failures per
-/// target and half hour. Each one costs an extra entry in the summary record.
+/// Maximum number of isolated probe failures, per target and half hour, for which compaction
+/// preserves the exact time of recovery. Each such failure needs an extra entry in the summary
+/// record.
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are deleted to make space for new ones. The
 /// agents can be expected to buffer their new records for this long.
@@ -125,10 +126,11 @@ impl Shared {
         if !is_disk_full || clock::mono().since(*since) < DISK_FULL_GRACE {
             return;
         }
-        // Advance the start of the grace period, so that it expires again after one interval.
+        // The disk has been full for longer than `DISK_FULL_GRACE`, so free some space. Move
+        // `since` forward, so that this happens only once per `DISK_FULL_EVICTION_INTERVAL`.
         *since = since.after(DISK_FULL_EVICTION_INTERVAL);
         drop(unstored);
-        // A limit of 0 frees space however small the histories are.
+        // Pass a size limit of 0, so that space is freed even if the histories are small.
         if let Err(error) = self.shrink_largest(0) {
             self.report_failure(format!("history: {error}"));
         }

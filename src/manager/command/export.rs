@@ -88,8 +88,8 @@ fn write_records(
 
             let mut text = String::new();
             if let Body::Summary { .. } = record.body {
-                // Serialize the summary again, because the targets that are not selected were
-                // removed from it.
+                // Serialize the summary record instead of copying its stored line, which still
+                // includes the targets that are not selected.
                 let mut summary = String::new();
                 record.write(&mut summary);
                 push_line(&mut text, &agent, epoch, summary.trim_end().as_bytes());

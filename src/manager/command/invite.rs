@@ -113,7 +113,8 @@ pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, name
     invitations::revoke(data, &name).map(|()| None)
 });
 
-/// Gives a revoked agent a key that nobody knows. This runs as the user who owns the data directory.
+/// Locks out a revoked agent by storing a random key for it that nobody knows. This runs as the
+/// user who owns the data directory.
 pub(super) const LOCK_OUT: FileOperation = FileOperation("@lock-out", |data, name| {
     let name = String::from_utf8_lossy(name).parse::<Name>()?;
     invitations::lock_out(data, &name).map(|()| None)
@@ -138,7 +139,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         DELETE_KEYS.run(&data, name.as_str().as_bytes())?;
     }
     if let Err(error) = fleet {
-        // The agent stays in the fleet, which may have a default key file.
+        // The fleet file has errors, so the agent can't be removed from it. Give the agent a key
+        // that nobody knows, so that it can't fall back to the fleet's default key file.
         LOCK_OUT.run(&data, name.as_str().as_bytes())?;
         return Err(EarlyExit::Failed(Error::new(format!(
             "the key of {name} no longer works, but it is still in the fleet file, which has \
@@ -148,8 +150,9 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
 
     let message = fleet_file::change(&path, KeyRule::Waived, |fleet| {
         let message = remove_revoked(fleet, &name, &path)?;
-        // An agent that stays in the fleet would otherwise fall back to the default key file, which
-        // may be the very key that is being revoked.
+        // If the agent stays in the fleet, give it a random key that nobody knows. It would
+        // otherwise fall back to the default key file, which may hold the very key that is being
+        // revoked.
         let stays = fleet.agents.iter().any(|agent| agent.name == name);
         if stays && fleet.defaults.key_file.is_some() {
             LOCK_OUT.run(&data, name.as_str().as_bytes())?;

@@ -117,9 +117,9 @@ impl RehearsalRequest {
         Ok(text::escape_lines(&String::from_utf8_lossy(&output)))
     }
 
-    /// Replays the history in `data` against the baseline and the candidate alert rules, and
-    /// returns the result as text or JSON. Both default to the current fleet file. Fails if neither
-    /// has an alert receiver.
+    /// Replays the history in `data` against two sets of alert rules, the baseline and the
+    /// candidate, and returns the result as text or JSON. Each set defaults to the rules in the
+    /// current fleet file. Fails if neither set has an alert receiver.
     fn execute(&self, data: &Path) -> Result<String> {
         let now = clock::wall();
         let current = fleet_file::read_with_catalogue(data, Path::new(&self.path), now)?;

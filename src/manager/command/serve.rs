@@ -196,8 +196,12 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     })
 }
 
-/// Starts the control socket and, if they are configured, the listeners for agents and for HTTP,
-/// whose addresses it prints. Without an HTTP listener, it also starts the site archiver.
+/// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.
+/// Prints the listeners' addresses.
+///
+/// If there is no HTTP listener, this also starts the thread that saves the outage timeline of each
+/// agent's location. Otherwise, the thread that keeps the status page's statistics saves those
+/// timelines.
 fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
     if core.options.key_rule == KeyRule::Waived {
         log::line(

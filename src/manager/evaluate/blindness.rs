@@ -113,7 +113,7 @@ pub(crate) struct Evidence {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub cause: Blindness,
-    /// When the problem is due to be reported, unless results arrive first.
+    /// When to report that the agent can't check the target, unless results arrive first.
     pub due: Wall,
 }
 
@@ -124,8 +124,9 @@ pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     Some(Diagnosis { cause, due })
 }
 
-/// Returns the reason why an agent provides no state for a target, or `None` if the agent sees the
-/// target as up, slow or unreachable. If several reasons apply, the first match below wins.
+/// Returns the reason why the target's state can't be determined from this agent's results, or
+/// `None` if the agent sees the target as up, slow or unreachable. If several reasons apply, the
+/// first match below wins.
 fn cause(evidence: &Evidence) -> Option<Blindness> {
     if matches!(evidence.state, State::Up | State::Slow | State::Unreachable) {
         return None;
@@ -147,7 +148,8 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 /// Returns when the grace period for `cause` ends, or `Wall(0)` if that cause has none.
 fn grace_period_end(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // The deadline for a new target's first result. It allows for many targets being added at once.
+    // The deadline for a new target's first result. It includes time for the agent to spread out
+    // the first probes if many targets are added at once.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

@@ -11,7 +11,7 @@
 use crate::model::Sample;
 use crate::model::stats::Ratio;
 
-/// The number of recent connections or requests that the estimate covers.
+/// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;
 /// TCP's initial retransmission timeout, in microseconds.
 const INITIAL_RTO_US: u64 = 1_000_000;
@@ -124,9 +124,9 @@ impl Loss {
 
     /// Re-evaluates whether packet loss is high, and returns the result.
     ///
-    /// Loss becomes high when the number of connections with a retransmission reaches `percent`
-    /// percent of a full window. To avoid flapping, it stays high until that number falls below
-    /// half of the threshold.
+    /// Loss becomes high when the number of recent connections with a retransmission reaches
+    /// `percent` percent of `WINDOW_LEN`, even if fewer connections than that have been made. To
+    /// avoid flapping, it stays high until that number falls below half of the threshold.
     pub fn update_is_high(&mut self, percent: u32) -> bool {
         let scale = if self.is_high { 200 } else { 100 };
         self.is_high = self.retransmitted.count_ones() * scale >= percent * WINDOW_LEN;

@@ -18,7 +18,8 @@
 use super::health::State;
 use crate::model::DownWhen;
 
-/// Returns a target's overall state, given the `states` that its agents see.
+/// Returns a target's overall state. `states` holds the target's state according to each of its
+/// agents.
 pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> State {
     let mut counts = [0; State::ALL.len()];
     for state in states {

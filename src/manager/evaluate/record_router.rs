@@ -163,7 +163,8 @@ impl RecordRouter {
         emit: &mut EmitByName<'_>,
     ) -> bool {
         let target = &sample.target;
-        // All targets are treated as being in the same address scope.
+        // Use one address scope for all targets, so that the classifier doesn't distinguish hosts
+        // on the LAN from hosts on the internet.
         let scope = AddressScope::Private;
         // The classifier takes monotonic microseconds, so convert from wall-clock milliseconds.
         let began = Mono(at.0.saturating_mul(1000));

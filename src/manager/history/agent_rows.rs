@@ -17,8 +17,8 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// For each agent-target pair, the maximum number of outage causes kept is the maximum number of
-/// state changes divided by this value.
+/// Sets the limit on stored outage causes: an agent-target pair may keep one cause for every this
+/// many state changes that it may keep.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// One agent's view of one target, accumulated from the agent's history. `C` collects the probe
@@ -40,8 +40,8 @@ pub struct HistoricalRow<C> {
     /// Whether the newest probe result was out of date when [`HistoricalRow::take_changed`] was
     /// last called.
     is_stale: bool,
-    /// The failures that caused outages, with their times. Each outage contributes the failure that
-    /// started it, and then the first failure of every other kind.
+    /// The failures that caused outages, with their times. For each outage, this holds the first
+    /// failure of each kind, starting with the one that began the outage.
     pub causes: Vec<(Wall, Failure)>,
     /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
@@ -175,7 +175,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 
         let Some(sample) = sample else { return };
         let blames_network = sample.network == Some(false) || sample.is_unresponsive();
-        // A failure that was blamed on the agent's network is evidence of an outage at its site.
+        // If the failure was blamed on the agent's network rather than on the target, record it as
+        // evidence of an outage at the agent's location.
         if record == RowRecord::Unknown && blames_network {
             site.excuse(at, row.timeline.interval);
         }
@@ -183,7 +184,8 @@ fn row_updater<'w, C: ResultAccumulator>(
             row.record_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
         }
         if let Some(tls) = &sample.tls {
-            // Ignore a later renewal, because the report of a past period must not change.
+            // Ignore certificates that were seen after the end of the period, so that renewing a
+            // certificate doesn't change the report for a past period.
             if at < scope.window.until {
                 row.certificate = tls.certificate.clone().map(Box::new);
             }
@@ -233,9 +235,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
         let open = if self.is_claiming { self.claimed.last_mut() } else { None };
         if self.assigned.contains(at) {
-            // The target is now assigned to the agent, which ends any open period of probing
-            // without an assignment. If that period's last record is less than one probe interval
-            // old, extend the period up to this record, so that the timeline has no gap.
+            // The target is now assigned to the agent, so close any open period in `claimed`
+            // (probing without an assignment). If that period's last record is less than one probe
+            // interval old, extend the period up to this record, so that the timeline has no gap.
             if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
                 open.until = open.until.max(at);
             }
@@ -264,9 +266,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let mut outage_causes =
             self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
 
-        // Date an outage's first cause at the start of the outage, and any further cause at the
-        // latest probe. The cause can change if, for example, the agent's network recovers while
-        // the target keeps failing.
+        // Timestamp an outage's first cause with the start of the outage, and any later cause with
+        // the time of the latest probe. The cause can change if, for example, the agent's network
+        // recovers while the target keeps failing.
         let at = if outage_causes.peek().is_some() { self.timeline.last } else { Some(since) };
         if let Some(at) = at {
             if outage_causes.all(|(_, cause)| cause.why != failure.why) {

@@ -68,9 +68,9 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Records after the window can be skipped only if the fleet's configuration history covers
-        // the whole window. Otherwise, those records may be the only evidence that a target was
-        // added after the window ended.
+        // Skip the records after `self.read` only if the fleet's configuration history covers the
+        // whole window. Otherwise, those records may be the only evidence that a target was added
+        // after the window ended.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }
@@ -87,7 +87,7 @@ impl Scope {
 
 impl ScopeTarget {
     /// Collects the maintenance periods of `target` from `occurrences`. Fails if more than
-    /// `EXCLUDED_MAX` of them are excluded from uptime.
+    /// `EXCLUDED_MAX` of these periods would have to be excluded from the uptime calculation.
     fn new(
         target: &CatalogueTarget,
         occurrences: &Occurrences<'_>,

@@ -28,7 +28,7 @@ const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 /// The availability of one site (an agent's location) within a period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SiteReport {
-    /// The name of the site's agent.
+    /// The name of the agent at this location.
     pub name: Name,
     pub uptime: Uptime,
     /// The outages, oldest first, clipped to the period.

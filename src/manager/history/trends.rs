@@ -94,8 +94,8 @@ pub struct TrendData {
 /// This lets counting resume after a restart without missing any records.
 #[derive(Clone, Default)]
 pub struct Counters {
-    /// For each run of each agent, the sequence number of the last record that the counters
-    /// include.
+    /// For each run of each agent process, the sequence number of the last record that has been
+    /// counted.
     counted: Positions,
     /// The probe counters, keyed by agent name and target name.
     pub rows: BTreeMap<(Name, Name), Arc<Tally>>,
@@ -449,8 +449,8 @@ impl HistoryWindow<Charts> {
 }
 
 impl Counters {
-    /// Loads the saved counters. If there are none, counting starts at the current end of each
-    /// history.
+    /// Loads the saved metric counters. If there are none, the counters start at zero and count
+    /// only the records that are stored from now on.
     fn load(data: &Path) -> Result<Counters> {
         let saved = files::load_json(&data.join(COUNTERS_FILE)).ok().flatten();
         let counted = positions(data, Wall::LAST)?;

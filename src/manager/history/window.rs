@@ -327,8 +327,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.scope.catalogue.get(target).map(|known| selection.spans_of(known)).unwrap_or_default()
     }
 
-    /// Returns the replayed results of `agent` for `target`. There is one item for each machine
-    /// that has used the name `agent`.
+    /// Returns the results for `target` that were read from the stored history of `agent`. There is
+    /// one item for each machine that has used that agent name.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
         let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
         replays.filter_map(|agent_replay| agent_replay.rows.get(target).map(|row| &**row))
@@ -540,8 +540,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
         let selected = self.selected_spans(target, selection);
         let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| selected.contains(*at));
-        // An outage that began before the window may be closer to the next outage's cause than to
-        // its own.
+        // Ignore failures recorded after this outage ended. Otherwise, an outage that began before
+        // the window could be given the next outage's cause, which may be closer in time than its
+        // own.
         let causes = causes.filter(|(at, _)| *at < span.until);
         let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(from.0));
         let cause = closest.map(|(_, failure)| failure.clone());
@@ -587,7 +588,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
     }
 
-    /// Returns the periods in which an agent's site belonged to `selection`.
+    /// Returns the periods in which the agent's site (its host and network) is included in
+    /// `selection`.
     ///
     /// If the selection consists only of groups, these are the periods in which the agent was a
     /// member of a selected group or probed one of that group's targets. At other times, the same
@@ -618,9 +620,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.saved_sites.complete(&ids, timeline, retained_from.max(self.scope.read.from))
     }
 
-    /// Returns the evidence about an agent's site other than its own site records: its
-    /// disconnections and the state of its anchors. An ongoing disconnection is left out if the
-    /// agent has been removed, or if an outage of the manager's own network explains it.
+    /// Returns the evidence about outages at an agent's location that doesn't come from the agent's
+    /// records of its own host and network. This consists of the agent's disconnections and the
+    /// state of its anchors (targets that test its uplink).
+    ///
+    /// An ongoing disconnection is left out if the agent has been removed, or if an outage of the
+    /// manager's own network explains it.
     fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
         let mut context = self.connections.get(agent).cloned().unwrap_or_default();
         let fleet_index = self
@@ -642,11 +647,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
         let built_in = self.fleet.agents.iter().find(|fleet_agent| fleet_agent.is_built_in());
         if fleet_index.is_none() {
-            // Don't count the disconnection of a removed agent as an outage, because the agent is
-            // not expected to reconnect. `Wall(0)` excuses it regardless of when it began.
+            // Don't count the ongoing disconnection of a removed agent as an outage, because the
+            // agent is not expected to reconnect. Passing `Wall(0)` discards the disconnection
+            // regardless of when it began.
             context.excuse_disconnection(Wall(0));
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
-            // The built-in agent runs on the manager's host, so its site is the manager's own.
+            // If the manager's own network is down, don't count the resulting disconnection as an
+            // outage of this agent. The built-in agent runs on the manager's host, so its timeline
+            // shows whether that network is down.
             if let Some(since) = self.site(&built_in.name, now).offline_since() {
                 context.excuse_disconnection(since);
             }

@@ -50,8 +50,9 @@ impl Core {
             fleet_file::change(&path, KeyRule::Waived, |fleet| Ok(pins::apply(&pins, fleet)));
         let (saved, outcome) = match written {
             Ok(_) => (Ok(()), format!("\"agents\" was added to them in {}", path.display())),
-            // Fall back to the data directory only if the fleet file is valid, because the pins
-            // take effect by reloading it.
+            // If the fleet file can't be updated, save the pins (the targets' agent restrictions)
+            // in the data directory instead. That only works if the fleet file is valid, because it
+            // must be reloaded to apply the pins.
             Err(error) if fleet_file::read(&path).is_err() => (Err(error), String::new()),
             Err(error) => (
                 pins::save(self.data(), &pins),

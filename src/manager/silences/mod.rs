@@ -299,8 +299,8 @@ impl Silences {
             .collect()
     }
 
-    /// Lifts the active `--until-up` silence of `pattern`, and returns a confirmation. A silence
-    /// that is planned for later stays.
+    /// Ends the active `--until-up` silence for `pattern`, and returns a confirmation message.
+    /// Silences that have not started yet are kept.
     pub(crate) fn lift_until_up(&mut self, pattern: &Pattern, now: Wall) -> String {
         for silence in &mut self.silences {
             let is_until_up = silence.until_up == Some(true);
@@ -382,8 +382,8 @@ impl MutePeriod {
         (self.from..self.until).contains(&at)
     }
 
-    /// Formats the end of the period so that it can follow the word "until": either a local time or
-    /// `up again`.
+    /// Formats the end of the period so that it can follow the word "until". The text is `up again`
+    /// if the period lasts until the target recovers, and a local time otherwise.
     pub fn until_text(&self, zone: &Zone) -> String {
         match self.until_up {
             Some(_) => "up again".to_string(),

@@ -36,8 +36,8 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
-    /// Whether this disconnection began when the manager started, because the agent had not
-    /// connected yet. If so, `heard` is the manager's start time.
+    /// Whether the agent had not connected at all since the manager started. If so, the
+    /// disconnection is counted from the manager's start time, which is stored in `heard`.
     pub(crate) since_start: bool,
     /// Whether the disconnection has no known cause, and is therefore counted as an outage at the
     /// agent's location.
@@ -56,8 +56,8 @@ impl Disconnection {
     }
 }
 
-/// How an agent's clock was set while it wrote a range of records. This includes the host's boot
-/// time according to that clock, and the offset from the manager's clock. See
+/// The setting of an agent's clock while the agent wrote a range of records. It includes the host's
+/// boot time according to that clock, and the clock's offset from the manager's clock. See
 /// [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClockSetting {
@@ -75,8 +75,8 @@ pub struct ClockSetting {
     pub ahead_ms: Option<i64>,
     /// Set by earlier releases if `ahead_ms` was inferred rather than measured.
     pub is_estimate: Option<bool>,
-    /// `Some(true)` if `ahead_ms` is final, meaning that steps of the manager's clock no longer
-    /// adjust it. `None` is used instead of `Some(false)`.
+    /// `Some(true)` if `ahead_ms` is final, meaning that it is no longer adjusted when the
+    /// manager's clock is stepped. Otherwise `None`, never `Some(false)`.
     pub is_settled: Option<bool>,
 }
 

@@ -18,8 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The time of the fleet file edit as of which the target names in `secrets` are valid. A
-    /// target that was renamed later is still listed under its old name.
+    /// The time of the last fleet file edit that the target names in `secrets` reflect. A target
+    /// that was renamed later is still listed under its old name.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -46,8 +46,9 @@ impl HeartbeatSecrets {
         let mut inherited = ByName::default();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
-            // If a rename merges two targets, both secrets map to the same name. Keep the renamed
-            // target's secret, because jobs already send their check-ins to its URL.
+            // If a target is renamed to the name of another target, both of their secrets map to
+            // that name. Keep the renamed target's secret, because jobs already send their
+            // check-ins to its URL.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }

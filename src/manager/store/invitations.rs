@@ -46,8 +46,8 @@ fn save(path: &Path, key: &Key) -> Result<()> {
     files::replace(path, key.line().as_bytes())
 }
 
-/// Gives the agent a random key that nobody knows. While it has this key, no key from the fleet
-/// file's `defaults` is accepted for it.
+/// Locks the agent out by saving a random key for it that nobody knows. While that key is in place,
+/// the agent can't authenticate with a key from the fleet file's `defaults` either.
 pub(crate) fn lock_out(data: &Path, agent: &Name) -> Result<()> {
     files::ensure_dir(&data.join("keys"))?;
     save(&key_file(data, agent), &Key::new(agent.clone(), files::random_secret()?))

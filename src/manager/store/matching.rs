@@ -41,7 +41,8 @@ impl HistoryMatcher {
         HistoryMatcher { matcher, dir: dir.to_path_buf(), earlier: None }
     }
 
-    /// Updates the matcher if the catalogue or the agent's name has changed.
+    /// Updates the matcher, which determines the target that each record belongs to, if the
+    /// catalogue (the log of fleet changes) or the agent's name has changed.
     pub fn update(&mut self, agent: &Name, catalogue: &Arc<Catalogue>) {
         if !self.matcher.is_for(agent, catalogue) {
             self.matcher.set_catalogue(catalogue, agent_names(&self.dir, agent, catalogue));

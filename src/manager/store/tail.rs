@@ -218,7 +218,8 @@ impl Tail {
             };
             next = scanner.next;
             self.positions.insert(key, next - 1);
-            // A size of 0 makes the next call continue with this segment, even if it hasn't grown.
+            // If the segment was not read to its end, record its size as 0. The next call then
+            // continues reading it, even if it hasn't grown.
             let seen_bytes = if reached_end { bytes } else { 0 };
             let scanner = (reached_end || !wants_more).then_some(scanner);
             self.open.insert(key, OpenSegment { path, scanner, seen_bytes });

@@ -164,8 +164,8 @@ impl Web {
                     continue;
                 }
                 if access::presents_token(request, &file) {
-                    // Don't grant the group's access to a page on another site, which could embed
-                    // the response or measure its timing.
+                    // Ignore the group's token if a page on another website made the request. That
+                    // page could embed the response or measure its timing.
                     if request.is_cross_site_embed() {
                         break;
                     }

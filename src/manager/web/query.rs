@@ -55,7 +55,8 @@ impl Query {
         self.state.is_some() || !self.search.is_empty()
     }
 
-    /// Returns whether a target passes the filters. Public views don't search addresses.
+    /// Returns whether a target passes the state filter and the text search. In a public view, the
+    /// search ignores the target's address.
     pub fn matches(&self, view: &View, target: &ListedTarget) -> bool {
         if self.state.is_some_and(|state| state != target.class()) {
             return false;

@@ -79,8 +79,8 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
 }
 
-/// Returns whether the recovery `change` is already covered by an outage in `sites`. That is the
-/// case if it concerns an agent, and the agent's problem overlapped one of its listed outages.
+/// Returns whether `change`, which is a recovery, is about an agent whose problem overlapped one of
+/// that agent's outages in `sites`. The list of outages then already covers the recovery.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = Span { from: change.was.since, until: change.is.since };

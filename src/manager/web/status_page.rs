@@ -45,7 +45,7 @@ const PROBLEM_NAMES_MAX: usize = 100;
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
-/// Maximum number of targets that a group's heading names in addition to those that are down.
+/// Maximum number of names in a group heading's list of the targets that are not down.
 const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
@@ -476,7 +476,8 @@ fn add_table<'r>(
         let address =
             if hides_address { String::new() } else { escape_html(&status.address.to_string()) };
         if hides_address && !table.view.is_public() {
-            // The page's filter must still find the target by its address.
+            // Add the hidden address to the search keywords, so that the page's filter can still
+            // find the target by its address.
             keywords += &format!(" {}", escape_html(&status.address.to_string()));
         }
         let heading = format!(
@@ -679,8 +680,8 @@ fn recent_events(view: &View, sites: &[SiteReport]) -> String {
         .collect()
 }
 
-/// Formats the recovery of a target or an agent as a list item. Returns `None` for other subjects,
-/// and for agents if the view is public.
+/// Formats the recovery of a target or an agent as a list item. Returns `None` if something else
+/// recovered, such as a certificate. In a public view, it also returns `None` for an agent.
 fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     let subject = match recovery.subject {
         Subject::Target(target) => target_link(target),

@@ -84,8 +84,9 @@ impl TimedCondition {
         self.condition == Condition::Fine
     }
 
-    /// Returns whether this condition differs from the earlier condition `was`. Two certificate
-    /// warnings count as different if this one is newer.
+    /// Returns whether this condition differs from the earlier condition `was`. Two `Certificate`
+    /// conditions also count as different if this one has a later `since`, as happens when the next
+    /// expiry warning becomes due.
     pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

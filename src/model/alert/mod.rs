@@ -285,8 +285,8 @@ pub enum Subject {
     /// An export of probe results. Its events report whether a missing environment variable has
     /// disabled it.
     Export(Name),
-    /// An agent's coverage of its targets. Events for this subject report whether the agent can
-    /// check the targets for which no other agent has results.
+    /// Whether an agent is able to check its targets. Events for this subject concern only the
+    /// targets for which no other agent has results.
     Coverage(Name),
 }
 

@@ -569,7 +569,7 @@ fn json_interpretations(key: &str, value: &str) -> Vec<String> {
 }
 
 /// Parses an object from its `"key":value` members. In the error message, each problem is prefixed
-/// with its JSON path, except for problems with `edited_key`.
+/// with its JSON path, unless it concerns `edited_key`, the setting that the user is changing.
 fn parse_members<T: Entry>(members: &[String], edited_key: &str) -> Result<T, String> {
     let json = format!("{{{}}}", members.join(","));
     let problems = match parse(json.as_bytes(), |cx| cx.entry()) {

@@ -159,7 +159,8 @@ impl Weekly {
         // Start the search on a Monday at least four days before `at`. The margin allows for an
         // earlier occurrence that is still in progress, and for the time zone's offset from UTC.
         let monday = (at.0.saturating_sub(MONDAY_MS + 4 * DAY_MS)) / WEEK_MS * WEEK_MS + MONDAY_MS;
-        // That Monday is less than 11 days before `at`, so three weeks include the next occurrence.
+        // `monday` is less than 11 days before `at`, so searching three weeks from it is enough to
+        // find the next occurrence.
         for day in 0..21 {
             if self.days >> (day % 7) & 1 == 0 {
                 continue;

@@ -30,7 +30,8 @@ pub(super) fn read(line: &[u8], parse_name: &mut NameParser<'_>) -> Option<Recor
     };
     // Skip the IP version, because the address implies it.
     number(rest, br#""family":"#, 6);
-    // Only the checksum may remain. Any other key needs the general parser.
+    // Give up if anything other than the checksum is left, because any other key needs the general
+    // parser.
     if rest.len() != CHECKSUM_LEN {
         return None;
     }

@@ -435,8 +435,9 @@ fn parse_event(value: &Value<'_>) -> Result<Body, String> {
         "clock" => {
             let boot = text("boot")?;
             let up_ms = number("up_ms", Wall::LAST.0)?;
-            // Path changes and notes are written as `clock` events with extra keys, because older
-            // managers reject unknown event types.
+            // A `clock` event with a `path` or `note` key is really a `Path` or `Note` record.
+            // These records have no event types of their own, because older managers reject unknown
+            // types.
             match value.field("path")? {
                 Some(path) => Body::Path { boot, up_ms, path },
                 None if value.get("note").is_some() => {

@@ -131,9 +131,9 @@ fn ftp() -> Dialogue {
 
 /// Reads a whole FTP reply (RFC 959, 4.2), which may follow a preliminary reply such as 120.
 ///
-/// A line that starts with 4 or 5 counts as a refusal only until the expected code arrives. After
-/// that it may be free text, because only the first and last lines of a multi-line reply have to
-/// start with the reply code.
+/// Until the expected `code` arrives, a line that starts with 4 or 5 is an error reply and fails
+/// the probe. Later lines that start with 4 or 5 are allowed, because the middle lines of a
+/// multi-line reply can contain any text.
 fn ftp_reply(code: &str) -> Vec<Step> {
     let last_line = Expect {
         start: patterns(&[" ", "\r"]),
@@ -186,8 +186,8 @@ fn redis() -> Dialogue {
 /// login is needed because the server counts connections that close without logging in, and
 /// eventually blocks the client's host (`max_connect_errors`).
 fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
-    // MySQL numbers the packets of a handshake. The greeting is 0, and a request for TLS takes
-    // number 1.
+    // MySQL numbers the packets of a handshake, starting with 0 for the greeting. The login is
+    // therefore packet 1, or packet 2 if a request for TLS precedes it.
     let login_seq = if is_upgraded { 2 } else { 1 };
     let reply_seq = login_seq + 1;
     let reply = Expect {
@@ -228,8 +228,9 @@ fn postgres(user: Option<&str>, is_upgraded: bool) -> Dialogue {
     Dialogue { greeting: Vec::new(), upgrade: Some(upgrade), session }
 }
 
-/// Asks whether the server supports GSSAPI encryption, which needs no account and is not logged.
-/// (Asking for TLS and then not starting it would be logged as an error.)
+/// Returns the steps that ask a PostgreSQL server whether it supports GSSAPI encryption. This
+/// request needs no account, and the server doesn't log it. (Asking for TLS and then not starting
+/// it would be logged as an error.)
 fn postgres_encryption_query() -> Vec<Step> {
     let reply = Expect {
         start: patterns(&["G", "N"]),
@@ -242,8 +243,8 @@ fn postgres_encryption_query() -> Vec<Step> {
     vec![send(POSTGRES_GSS_REQUEST), Step::Expect(reply)]
 }
 
-/// Starts a login, as `pg_isready` does. Only then does the server report that it is starting,
-/// shutting down or recovering (SQLSTATE 57P03), or out of connections (53300).
+/// Starts a login, as `pg_isready` does. It takes a login attempt for the server to report that it
+/// is starting, shutting down or recovering (SQLSTATE 57P03), or out of connections (53300).
 fn postgres_login(user: &str) -> Vec<Step> {
     let parameters = format!("user\0{user}\0database\0postgres\0application_name\0tcpmon\0\0");
     let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;

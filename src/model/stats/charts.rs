@@ -216,9 +216,9 @@ struct Latencies {
 }
 
 impl Latencies {
-    /// Adds a latency in microseconds to the sample of the chart's newest bar. If `at` is in a
-    /// later bar, the current bar's median is finalized first. A latency for an earlier bar is
-    /// dropped.
+    /// Adds a latency in microseconds to the values from which the median of the chart's newest bar
+    /// is computed. If `at` belongs to a later bar, the current bar's median is finalized first. If
+    /// it belongs to an earlier bar, the latency is dropped.
     fn add(&mut self, series: Series, at: Wall, us: u64) {
         let number = series.number(at);
         if number > self.medians.number {
@@ -242,7 +242,8 @@ impl Latencies {
             self.len /= 2;
             self.halved += 1;
         }
-        // Bucket 0 means that no probe succeeded, so record at least 1 µs.
+        // Round the latency up to at least 1 µs, because bucket 0 is reserved to mean that no probe
+        // succeeded.
         self.sample[usize::from(self.len)] = bucket_of(us.max(1));
         self.len += 1;
     }

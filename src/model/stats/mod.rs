@@ -162,7 +162,8 @@ pub trait ResultAccumulator: Default {
     fn add_loss(&mut self, _loss: Ratio) {}
 }
 
-/// A ratio, stored as `(part, total)`. Conversions round down, so only a full ratio shows as 100%.
+/// A ratio, stored as `(part, total)`. Conversions round down, so it shows as 100% only if `part`
+/// equals `total`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Ratio(pub u64, pub u64);
 

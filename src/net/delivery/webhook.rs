@@ -8,7 +8,8 @@ use crate::base::units::{HttpUrl, percent_encode};
 use crate::model::alert::{Endpoint, Notification, PayloadFormat};
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
 
-/// A webhook whose settings are fully resolved.
+/// A webhook that is ready to use: the environment variables in its URL and headers have been
+/// expanded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhook {
     pub(crate) endpoint: Endpoint<HttpUrl>,

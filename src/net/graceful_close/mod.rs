@@ -253,7 +253,8 @@ fn protocol_of(received: &[u8]) -> Protocol {
             server.record_received(received);
             Protocol::MySql(server)
         }
-        // Five bytes are enough to rule out a MySQL greeting.
+        // Five bytes are enough to rule out a MySQL greeting. If they can't be the start of another
+        // known greeting either, treat them as an unrecognised banner.
         [_, _, _, _, _, ..] if !may_become_greeting => Protocol::Banner,
         _ => Protocol::Undecided,
     }

@@ -105,7 +105,8 @@ pub(super) fn parse_windows(
     output: Output<'_>,
     destination: IpAddr,
 ) -> Result<EchoOutcome, String> {
-    // The statistics include the packet loss as a percentage in every language.
+    // Detect the closing statistics by their `%` sign, because every translation shows the packet
+    // loss as a percentage.
     let has_statistics = output.stdout.contains('%');
     let mut lines = output.stdout.lines().filter(|line| !line.trim().is_empty());
     let Some(line) = lines.nth(1).filter(|_| has_statistics) else {

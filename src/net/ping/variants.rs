@@ -35,8 +35,8 @@ pub(super) struct Variant {
     options: &'static [&'static str],
     wait: WaitOption,
     ttl_option: &'static str,
-    /// Whether `ping` needs `-v` to print ICMP errors. The flag is only passed for requests that
-    /// set a TTL, because it also prints errors that are meant for other processes.
+    /// Whether `ping` needs `-v` to print ICMP errors. `-v` is passed only for requests that set a
+    /// TTL, because it makes `ping` print ICMP errors meant for other processes too.
     hides_errors: bool,
     pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
 }

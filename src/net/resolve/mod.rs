@@ -108,8 +108,9 @@ impl Resolver {
         addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
     }
 
-    /// Waits until a fresh DNS lookup finishes or the deadline `until` passes. Returns whether a
-    /// probe that started at `since` used outdated addresses (see [`CachedName::has_moved`]).
+    /// Waits until a fresh DNS lookup finishes or the deadline `until` passes. Returns `true` if
+    /// the host's DNS answer has changed in a way that invalidates the result of a probe that
+    /// started at `since` (see [`CachedName::has_moved`]).
     pub fn wait_for_address_change(
         &self,
         address: &HostPort,

@@ -101,7 +101,7 @@ const UNUSABLE_GROUPS: [u16; 17] =
     [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
 
 /// Signature schemes that use Ed448 or SHA-1. This client can't verify them, so it normally offers
-/// them only if it doesn't need to verify the handshake signature ([`Client::wants_proof`]).
+/// them only when it won't verify the handshake signature ([`Client::wants_proof`] is `false`).
 const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
 /// Rarely used signature schemes: DSA, ECDSA on the Brainpool curves, and ML-DSA.
 const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];

@@ -160,7 +160,9 @@ impl TrafficKeys {
         let tag = tag.try_into().expect("a tag");
         if self.is_tls12() {
             let mut payload = text.split_off(self.explicit_nonce_len().min(text.len()));
-            // Only the explicit nonce remains in `text`. It is empty for ChaCha20-Poly1305.
+            // Copy the record's explicit nonce, which is all that remains in `text`, to the end of
+            // `nonce`. ChaCha20-Poly1305 has no explicit nonce, so nothing is copied for that
+            // cipher.
             nonce[12 - text.len()..].copy_from_slice(&text);
             let [kind, major, minor, ..] = *header else { return None };
             let header = tls12_additional_data(&sequence, [kind, major, minor], payload.len());

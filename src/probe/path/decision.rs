@@ -24,10 +24,11 @@ pub(super) enum Reference {
 /// respond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number of addresses or networks that have stopped responding since the last response
-    /// from any of them.
+    /// The number of addresses or networks that have stopped responding. Those that were already
+    /// unresponsive when the most recent response from any host arrived are not counted.
     pub silent: usize,
-    /// The number of addresses or networks from which a response may still arrive.
+    /// The number of addresses or networks that may still respond, and so don't count as
+    /// unresponsive yet.
     pub awaited: usize,
 }
 
@@ -128,8 +129,9 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
     }
 }
 
-/// Returns whether so many addresses or networks have stopped responding that it can't be a
-/// coincidence. Returns `None` if the answer depends on responses that may still arrive.
+/// Returns whether so many addresses or networks have stopped responding at once that a network
+/// outage is the likely cause. Returns `None` if it is too early to tell, because some of them may
+/// still respond.
 fn is_widespread(tally: Tally) -> Option<bool> {
     if tally.silent + tally.awaited < WIDESPREAD_MIN {
         return Some(false);

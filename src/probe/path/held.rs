@@ -38,9 +38,9 @@ pub(super) struct Held<T> {
     /// The brief network outage during which the probe started, if any. If several outages qualify,
     /// this is the one that ended last.
     interruption: Option<Interruption>,
-    /// The number of results that were queued after this one when an extra probe was last
-    /// requested, or `None` if none has been requested. This limits extra probes to one per new
-    /// result.
+    /// Limits extra probes of the target to one per new result. Holds the number of later results
+    /// that were in the queue when an extra probe was last requested, or `None` if none has been
+    /// requested.
     rechecked_at: Option<usize>,
 }
 
@@ -202,7 +202,7 @@ impl<T> PathMonitor<T> {
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
             None => {
                 // No probe since the network outage has shown whether the target is up, so request
-                // another one. Make at most one request for each new result.
+                // an extra probe. Don't request another until a new result has arrived.
                 if held.rechecked_at != Some(later.len()) {
                     held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));

@@ -39,15 +39,15 @@ const EVALUATION_SPACING: Duration = Duration::from_millis(100);
 /// unknown. This is also the minimum interval between the agent's connectivity test requests to its
 /// managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// After a manager overrules the agent's diagnosis of an internet outage, how long the agent stops
-/// treating unresponsive hosts as a sign of one. A manager overrules the diagnosis if other agents
-/// can't reach those hosts either.
+/// How long the agent stops treating unresponsive hosts as a sign of an internet outage, after a
+/// manager has overruled its diagnosis of such an outage. A manager does that if other agents can't
+/// reach those hosts either.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
 /// report looks back only one hour before its period to find faults that had already begun.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 /// Number of pings that a router must leave unanswered before other hosts are probed ahead of
-/// schedule. Those hosts act as witnesses to whether the network is down.
+/// schedule, to test whether the network is down.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
 
 /// A failure of the LAN or the internet connection.
@@ -126,10 +126,11 @@ struct Interruption {
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// When the most recent request that got a response through this part of the network was sent.
+    /// The send time of the latest request that got a response through this part of the network.
     answered: Option<Mono>,
     fault: Option<Fault>,
-    /// A suspected network fault. It is treated as confirmed unless a response arrives first.
+    /// A suspected network fault: the one that would be confirmed if none of the pending probes and
+    /// pings got a response.
     suspected: Option<Fault>,
     /// When the latest fault ended.
     recovered: Mono,
@@ -141,8 +142,8 @@ struct Part {
     wants_witnesses: bool,
 }
 
-/// Counts of the hosts that have stopped responding or may still respond: one set for all hosts,
-/// and one for public addresses only.
+/// Counts of unresponsive hosts and of hosts from which a response may still arrive. `all` covers
+/// every host, and `public` only those with public addresses.
 struct Censuses {
     all: Census,
     public: Census,
@@ -654,9 +655,10 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Ping the routers ahead of schedule, unless the router that leads to `scope` has missed a
-        // ping. In that case, extra pings could exceed its rate limit, and three missed pings in a
-        // row would look like an outage.
+        // Ping the routers ahead of schedule, unless the relevant router has missed a ping: the
+        // ISP's router if `scope` is public, or else the default gateway. Extra pings could then
+        // exceed that router's rate limit, and three missed pings in a row would look like an
+        // outage.
         let references = &mut self.references;
         let router =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
@@ -685,8 +687,8 @@ fn is_measured(evidence: PathEvidence) -> bool {
     matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider)
 }
 
-/// Returns `evidence` with its counts of pending responses cleared, so that a verdict no longer
-/// waits for those hosts.
+/// Returns `evidence` as if no responses were still pending, so that the network's state can be
+/// decided without waiting for more hosts to respond.
 fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence.addresses.awaited = 0;
     evidence.public_addresses.awaited = 0;

@@ -86,16 +86,19 @@ pub(super) struct Period {
     pub now: Mono,
 }
 
-/// Counts of the hosts that have stopped responding or may still respond.
+/// The number of hosts that have stopped responding, and the number from which a response may still
+/// arrive.
 ///
-/// A census of the LAN covers both private and public addresses, because both are reached through
-/// the LAN. A census of the internet connection covers only public addresses.
+/// When the LAN is being assessed, both private and public addresses are counted, because both are
+/// reached through the LAN. For the internet connection, only public addresses are counted.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
-    /// When the first failure began, clamped to the time of the last response from any host. Unlike
-    /// `first_silent`, this includes hosts that were already unresponsive before that response.
+    /// The earliest time at which any of the failing hosts stopped responding, but no earlier than
+    /// the last response from any host or the end of the last network outage. Unlike
+    /// `first_silent`, this includes hosts that were already unresponsive before that last
+    /// response.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
@@ -124,16 +127,18 @@ impl Peers {
         Some(contact.address.scope)
     }
 
-    /// Records an exchange with a manager or remote agent, and updates the time from which it
-    /// counts as unresponsive. If the list is full, the least recently active entry is dropped.
+    /// Records a message from, or a connection attempt to, a manager or remote agent. Also updates
+    /// the time at which that peer starts to count as unresponsive. If `contacts` is full, the
+    /// least recently active peer is dropped.
     pub fn record_contact(&mut self, address: Address, contact: Contact, now: Mono) {
         let position = self.contacts.iter().position(|peer| peer.address.ip == address.ip);
         let previous = position.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // Use `CONTACT_LIFETIME` rather than the shorter `CONTACT_TIMEOUT`, because a
-            // connection attempt isn't necessarily followed by regular messages. The agent can
-            // still detect an unresponsive manager sooner, by trying to connect again.
+            // Allow `CONTACT_LIFETIME`, rather than the shorter `CONTACT_TIMEOUT`, before this
+            // manager counts as unresponsive. It has answered a connection attempt, but regular
+            // messages don't necessarily follow. If a later attempt goes unanswered, the manager
+            // counts as unresponsive at once.
             Contact::ManagerReached => now.after(CONTACT_LIFETIME),
             Contact::ManagerUnanswered => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
@@ -232,10 +237,11 @@ impl Peers {
 
         let mut census = count.finish();
         if !has_silent_target {
-            // No target in exactly this address scope is unresponsive, so reset the counts to avoid
-            // inferring a network outage. Other unresponsive hosts are not enough evidence: a
-            // manager or agent may have been stopped on purpose, and a target in a more distant
-            // scope, such as the internet, can be unreachable while the LAN still works.
+            // Clear the counts of unresponsive hosts, so that no network outage is inferred, unless
+            // a target in exactly this address scope is unresponsive. Other unresponsive hosts are
+            // not enough evidence: a manager or agent may have been stopped on purpose, and a
+            // target in a more distant scope, such as the internet, can be unreachable while the
+            // LAN still works.
             census.addresses.silent = 0;
             census.networks.silent = 0;
         }
@@ -246,8 +252,8 @@ impl Peers {
     /// their indices.
     ///
     /// A target qualifies if its address scope is `scope` or wider (public is wider than private).
-    /// The search starts at index `start`. It avoids networks in which a target has failed to
-    /// respond since the last network outage ended, at time `recovered`.
+    /// The search starts at index `start`. It avoids, if possible, networks in which a target has
+    /// failed to respond since `recovered`, the time at which the last network outage ended.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
@@ -267,8 +273,8 @@ impl Peers {
         }
 
         let mut chosen = Vec::new();
-        // Choose at most one target per network first. If that yields too few, settle for distinct
-        // addresses.
+        // In the first pass, choose at most one target per network (IPv4 /16 or IPv6 /32). If that
+        // yields too few targets, a second pass allows one per IP address.
         for group_of in [network_of, std::convert::identity] {
             let mut covered: Vec<IpAddr> = failed.iter().map(|ip| group_of(*ip)).collect();
             covered.sort_unstable();
@@ -314,9 +320,9 @@ impl Count {
         is_new
     }
 
-    /// Reduces the collected hosts to counts of distinct addresses and networks. Counting stops at
-    /// `WIDESPREAD_MIN`, and each target that has not been probed yet is added as a possible
-    /// response.
+    /// Counts the distinct addresses and networks of the unresponsive hosts, and of the hosts that
+    /// may still respond. At most `WIDESPREAD_MIN` distinct addresses and networks are tracked.
+    /// Each target that has not been probed yet counts as one more host that may still respond.
     fn finish(mut self) -> Census {
         self.silent.sort_unstable();
         let mut addresses = Distinct::default();

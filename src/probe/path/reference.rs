@@ -86,7 +86,7 @@ pub(super) struct Point {
     /// The number of consecutive unanswered pings. `first_miss` is when the first of them was sent.
     pub misses: u32,
     pub first_miss: Mono,
-    /// An unanswered ping is ignored if it was sent before this time.
+    /// Unanswered pings that were sent before this time don't count towards `misses`.
     counts_from: Mono,
     /// The send time of the latest packet that is known to have passed through this router.
     passed: Option<Mono>,
@@ -365,9 +365,12 @@ impl ReferencePoints {
         false
     }
 
-    /// Records the outcome of a ping to the ISP's router, and returns whether that router replied.
-    /// The route is discarded if the router keeps ignoring pings while it forwards traffic, if the
-    /// ping reached its destination, or if this host has no working `ping` program.
+    /// Records the outcome of a TTL-limited ping to the ISP's router, and returns whether that
+    /// router replied.
+    ///
+    /// The discovered route is discarded if the router keeps ignoring pings while it forwards
+    /// traffic, if the ping reached its final destination instead of expiring at the router, or if
+    /// this host has no working `ping` program.
     fn record_outer(&mut self, ping: &HopPing, reply: HopReply) -> bool {
         self.outer.is_in_flight = false;
         let router = match reply {
@@ -428,7 +431,8 @@ impl ReferencePoints {
                 return;
             }
             HopReply::Lost | HopReply::Unreachable(_) => {}
-            // A greater TTL can't help, so end the search.
+            // The ping reached its destination or could not be sent. Trying a greater TTL won't
+            // find the ISP's router in either case, so end the search.
             HopReply::Echo | HopReply::NotSent | HopReply::Unusable => search.ttl = TTL_MAX,
         }
 

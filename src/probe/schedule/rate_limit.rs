@@ -166,7 +166,7 @@ impl Ports {
         true
     }
 
-    /// Counts `count` extra connections against the port's rate limit.
+    /// Counts `count` unscheduled connections, such as retries, against the port's rate limit.
     pub fn spend(&mut self, load: PortLoad, count: usize, now: Mono) {
         if count > 0 {
             self.0.entry(load.id).or_default().extra.add(count, now);
@@ -239,7 +239,8 @@ impl Ports {
         port.last_probe = now;
         if outcome == ConnectOutcome::Accepted {
             port.counted.add(1, now);
-            // Only a window without any failure can show that the port has no rate limit.
+            // Conclude that the port has no rate limit only if it has accepted more connections
+            // within one counting window than a limit would allow, with no failure among them.
             let is_steady = port.counted.0.front().is_some_and(|first| *first > port.last_failure);
             port.is_unlimited |= is_steady && recent_connections >= CONNECTIONS_MAX;
             port.failures = 0;

@@ -36,8 +36,9 @@ pub fn watch_data_dir(
             let dir_name = display_path(&dir);
             match stored_id {
                 Some(stored_id) if stored_id == id => {}
-                // The original file system now holds the mount point, so a disk was mounted over
-                // the directory.
+                // The directory holds a different ID, and its parent is on the file system that the
+                // directory itself was on at startup. A disk must have been mounted over the
+                // directory, so restart with the data on that disk.
                 Some(_) if original_device.is_some() && parent_device(&dir) == original_device => {
                     log::line(format_args!("a disk was mounted at {dir_name}; restarting"));
                     exit_with(&restart(&dir));

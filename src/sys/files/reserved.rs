@@ -1,8 +1,8 @@
 //! State files that can be updated even when the disk is full.
 //!
-//! Each file has a preallocated spare. If the file cannot be replaced for lack of space, the new
-//! value overwrites the first line of the spare, which then takes precedence on loading. The next
-//! successful save clears that line.
+//! Each state file has a preallocated spare file. If the state file cannot be replaced for lack of
+//! space, the new value is written over the first line of the spare file. That line takes
+//! precedence on loading, until the next successful save clears it.
 
 use std::path::{Path, PathBuf};
 

@@ -108,7 +108,7 @@ pub struct Owner {
     pub uid: u32,
     #[cfg(unix)]
     gid: u32,
-    /// The prefix of the path that ends at the directory controlled by this user.
+    /// The leading part of the path, up to and including the directory that this user controls.
     dir: PathBuf,
     /// The remainder of the path, relative to `dir`.
     pub rest: PathBuf,
@@ -125,11 +125,12 @@ impl Owner {
         resolved.strip_prefix(&self.dir).map_or_else(|_| resolved.clone(), Path::to_path_buf)
     }
 
-    /// Re-executes the current command as the user who owns the directory, with the given
-    /// arguments. Returns only on failure.
+    /// Re-executes this program with `args`, as the user who owns the directory. Returns only on
+    /// failure.
     ///
-    /// If there is a terminal, the original command line first runs again in a child process that
-    /// is detached from it. This process relays the output and exits with the same code.
+    /// That user must not get access to root's terminal. If there is a terminal, this process
+    /// therefore reruns its original command line in a child process that has no terminal, and the
+    /// child switches users. This process relays the child's output and exits with its exit code.
     pub fn continue_as_owner(&self, args: &[String]) -> Error {
         if has_terminal() {
             let mut child_args = vec![OsString::from(CHILD_MARKER)];

@@ -58,7 +58,9 @@ impl Follower {
                     out.extend(gap_line(part, now, GapReason::Damaged).bytes());
                     self.next = part.seq + 1;
                     if part != span {
-                        // The scanner has passed the whole hole, so reopen it for the remainder.
+                        // Only part of this range of missing records was reported, but the scanner
+                        // has already moved past all of it. Close the scanner, so that the next
+                        // read reopens the segment and reports the rest.
                         self.open = None;
                     }
                 }
@@ -163,8 +165,8 @@ impl Follower {
         let is_oldest =
             locked_index.epoch(self.epoch).is_some_and(|e| e.first() == preceding_seq + 1);
         drop(locked_index);
-        // Segments are deleted oldest first, so records that are missing anywhere else were lost to
-        // damage.
+        // Segments are deleted oldest first. Report the missing records as deleted if they precede
+        // the oldest remaining segment, and as damaged otherwise.
         let reason = if is_oldest { GapReason::Deleted } else { GapReason::Damaged };
         self.give_up(preceding_seq.min(until), reason, now, out);
         self.open = (preceding_seq <= until).then_some((path, scanner, self.next));

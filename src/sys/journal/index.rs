@@ -46,9 +46,9 @@ impl Segment {
             scanner.skip_to_last(tail_bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // Compaction may have added gap and summary records to this segment. They were
-                    // created locally, so a peer has nothing to compare their checksums with.
-                    // `checksum_of` returns `None` for them.
+                    // Use `checksum_of`, which returns `None` for gap and summary records.
+                    // Compaction may have added such records to this segment. They exist only on
+                    // this host, so a peer has no checksums to compare with theirs.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -149,8 +149,8 @@ impl Index {
         for (position, file) in names.iter().enumerate() {
             let next_file = names.get(position + 1).filter(|n| n.epoch == file.epoch);
             let epoch_index = index.epoch(file.epoch);
-            // The fallback for a damaged header. File names do not include the agent, so its ID is
-            // 0.
+            // Build a header from the file name, for use if the file's own header is damaged. File
+            // names don't include the agent's ID, so use 0.
             let header_from_name = SegmentHeader {
                 last: file.first - 1,
                 totals: epoch_index.map(|e| e.totals).unwrap_or_default(),

@@ -258,7 +258,8 @@ impl Scanner {
                     self.repeated += self.next.saturating_sub(span.first);
                     return Ok(Some(span));
                 }
-                // The header and the filler lines that reserve disk space are not damage.
+                // Don't count the header, or the filler lines that reserve disk space, as damaged
+                // records. Both start with this prefix.
                 Err(_) if line.starts_with(b"{\"base\":") => {}
                 Err(_) => self.damaged += 1,
             }

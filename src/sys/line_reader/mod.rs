@@ -77,7 +77,8 @@ impl<R: Read> LineReader<R> {
     /// bytes read so far are discarded.
     pub fn read_line(&mut self) -> io::Result<LineEnd> {
         self.source.consume(std::mem::take(&mut self.buffered_len));
-        // Discard the previous line if it was complete or too long. A partial line is continued.
+        // Discard the previous line if it was complete or too long. Keep a partial line, so that
+        // this call can read the rest of it.
         if self.copied.ends_with(b"\n") || self.copied.len() >= self.max {
             self.copied.clear();
         }

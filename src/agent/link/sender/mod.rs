@@ -116,9 +116,9 @@ impl Sender {
 
         if lock(&self.session.shared).resumed && !self.has_resumed {
             self.has_resumed = true;
-            // Reset the queue so that every target's state is sent again, because handling the
-            // manager's `resume` message may have moved the current records to a new epoch (run
-            // ID).
+            // Reset the queue so that every target's state is sent again. This is needed because
+            // the current run's records may have been given a new epoch (run ID) while the
+            // manager's `resume` message was handled.
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);

@@ -98,8 +98,9 @@ impl StateQueue {
         if from_round > 0 && self.round.is_empty() {
             let now = clock::mono();
             let round_duration = now.since(self.round_started);
-            // Pause in proportion to the time that this round took, to leave most of a slow link
-            // for records.
+            // The states of all targets have now been sent. Pause in proportion to how long that
+            // took before sending them again, so that most of a slow link's bandwidth is left for
+            // records.
             self.next_round = now.after(ROUND_PAUSE_MIN.max(round_duration * 3 / 2));
         }
         (seq, targets)

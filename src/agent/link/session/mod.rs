@@ -31,8 +31,9 @@ const REJECTED_LINES_MAX: usize = 10;
 /// Maximum number of queued replies. A peer that sends requests faster than it reads is
 /// disconnected.
 const OUTBOX_MAX: usize = 64;
-/// Once a manager has this many forks of any kind, the agent stops creating forks to fill gaps in
-/// that manager's history. Such a fork resends existing records under a new epoch ID.
+/// Limit on creating forks that fill gaps in a manager's history. Such a fork resends existing
+/// records under a new epoch ID. The agent stops creating them once it has this many forks of any
+/// kind for that manager.
 ///
 /// The rest of `FORKS_MAX` is reserved for restores from a VM snapshot. After a restore, the
 /// session can't continue without a new fork.
@@ -212,9 +213,9 @@ impl Session {
         drop(managers);
 
         // Resume any ongoing search for the point where our records and the manager's diverge.
-        // Discard the search if the manager's cursor is 0, which happens when a disk failure keeps
-        // the manager from storing anything. In that case, the records are compared again in the
-        // manager's next session.
+        // Discard the search if the manager reports having no records of this epoch (its cursor is
+        // 0), which happens when a disk failure keeps it from storing anything. In that case, the
+        // records are compared again in the manager's next session.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
@@ -236,12 +237,12 @@ impl Session {
         }
 
         // Detect a "refill": the agent has recovered records that it had reported as missing, for
-        // example after a power cut, and the manager holds a gap or summary in their place. In that
-        // case, even the run's first record differs from the manager's copy, which never happens
-        // when a VM snapshot is restored.
+        // example after a power cut, and the manager holds a gap or summary record in their place.
+        // A refill is recognised by the agent and the manager having no record of the run in
+        // common, not even the first. Restoring a VM snapshot never causes that.
         //
         // Resending the records requires a fork (a new epoch ID) for each affected run. Many runs
-        // can be affected at once, so refill only while this manager has fewer than
+        // can be affected at once, so resend them only while this manager has fewer than
         // `REFILL_FORKS_MAX` forks.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
@@ -273,13 +274,13 @@ impl Session {
         Ok(())
     }
 
-    /// If `status` asks the manager for a checksum, removes the agent runs that are still being
-    /// compared with the manager's records. The current run and the run whose checksum is requested
-    /// are always kept.
+    /// Shortens a `status` that asks the manager for a checksum, by omitting the agent runs that
+    /// are still being compared with the manager's records. The current run and the run whose
+    /// checksum is requested are always kept.
     ///
-    /// This keeps the requests small. After a power cut, hundreds of deleted runs can reappear on
-    /// disk, and comparing each one takes several requests. Listing every run in every request
-    /// would occupy a slow link for minutes.
+    /// After a power cut, hundreds of deleted runs can reappear on disk, and comparing each one
+    /// takes several requests. Listing every run in every request would occupy a slow link for
+    /// minutes.
     pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
         let (Some(request), Some(current)) = (&status.compare, status.epochs.last()) else {
             return;
@@ -304,8 +305,8 @@ impl Session {
     /// the send window and the spool. The acknowledgement is ignored while the epoch's records are
     /// still being compared with the manager's.
     ///
-    /// Fails if the manager acknowledges an epoch that has not been resumed, or records of the
-    /// current epoch that were never sent.
+    /// Fails if the manager has not yet said where sending should resume for `epoch`, or if it
+    /// acknowledges records of the current epoch that were never sent.
     fn handle_ack(&self, epoch: Epoch, seq: u64) -> Result<(), String> {
         if lock(&self.shared).searches.contains_key(&epoch) {
             return Ok(());

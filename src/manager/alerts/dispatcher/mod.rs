@@ -208,7 +208,8 @@ impl Running {
             return;
         }
         let result = files::save_with_spare(&self.path, state);
-        // `Ok(false)` means that the disk is full and the state went to the spare file.
+        // Treat `Ok(false)` as a failure too. It means that the disk is full, and that the state
+        // was written to a preallocated spare file instead.
         if result != Ok(true) {
             lock(&self.receiver).handle_save_failure(manager.now());
             manager.record_storage_error();

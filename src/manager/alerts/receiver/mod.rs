@@ -85,8 +85,8 @@ pub struct ReceiverState {
     /// The time of the last fleet edit whose target renames have been applied to this state.
     /// Renames in later edits have yet to be applied.
     pub named_at: Option<Wall>,
-    /// The condition that was last reported to this receiver for each target in recent messages.
-    /// The least recently reported target comes first.
+    /// The targets that were most recently reported to this receiver, each with its last reported
+    /// condition. The list is oldest first, and holds at most `LATEST_MAX` targets.
     pub latest: Option<Vec<(Name, Notified)>>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
     /// targets that one agent can't check.
@@ -218,7 +218,8 @@ impl Receiver {
             return;
         }
         if self.state.ended_notified.is_none() {
-            // A new receiver skips the outages that ended before it was added, but no later ones.
+            // This receiver is new. Mark all outages that have already ended as reported, so that
+            // it is notified only of those that end from now on.
             self.state.ended_notified = Some(source.last_outage_no());
             self.save_at = Some(now);
         }
@@ -243,7 +244,9 @@ impl Receiver {
         let mut last_outage_no = Some(source.last_outage_no());
         let is_grouping = self.continue_grouping(&differences, &finished_outages, now);
         if is_grouping {
-            // Send a due watchdog message on its own, because its absence would raise an alarm.
+            // Hold back the other changes so that they can be grouped into one message, but don't
+            // delay a watchdog ("manager is alive") message. The receiver would raise an alarm if
+            // that message didn't arrive.
             differences.retain(|change| change.on == EventKind::Alive);
             finished_outages.clear();
             last_outage_no = self.state.ended_notified;
@@ -292,7 +295,8 @@ impl Receiver {
                 spot.agent = other_agents;
             }
             let is_explained = match spot.cause {
-                // Failures without a quorum are no news if the target was reported as down.
+                // Some agents see the target down, but too few for a quorum. Don't alert about that
+                // if this receiver has already been told that the target is down.
                 Blindness::NoQuorum => {
                     self.reported_condition(&Subject::Target(spot.target.clone()))
                         == Condition::Down
@@ -335,12 +339,12 @@ impl Receiver {
         changes
     }
 
-    /// Applies the result of reviewing the open incidents. An incident is a reported problem that
-    /// prevents an agent from checking its targets.
+    /// Updates the receiver with the open `incidents` and the result of checking them, `review`. An
+    /// incident is a reported problem that prevents an agent from checking its targets.
     ///
-    /// Stores `incidents` without waiting for a message to be delivered, and records when the next
-    /// incident alert is due. If `review` opened a new incident, also skips the rest of the
-    /// `group_wait` delay.
+    /// The incidents are stored immediately, without waiting for a message to be delivered. The
+    /// time of the next incident alert is recorded too. If `review` opened a new incident, the rest
+    /// of the `group_wait` delay is skipped.
     fn apply_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -488,7 +492,7 @@ impl Receiver {
         let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) = differences
             .into_iter()
             .partition(|change| self.wants(change.on) || closes_incident(change));
-        // Leave any changes beyond the limit for the next message.
+        // Limit the number of state changes in this message. The rest go into the next one.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event(change)).collect();
@@ -535,8 +539,8 @@ impl Receiver {
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(notified) = self.state.notified.get(&outage.subject) else { return true };
-        // A receiver that was told about the latest outage will get a normal recovery event for it.
-        // Neither that outage nor an earlier one then needs an entry of its own.
+        // If the receiver was told that the latest outage began, it will get a normal recovery
+        // event. In that case, don't add a separate entry for that outage or for any earlier one.
         let last = finished_outages
             .iter()
             .rfind(|other| other.subject == outage.subject)
@@ -689,7 +693,8 @@ impl Receiver {
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
             if reported.condition != self.reported_condition(&subject) {
                 let previous = self.state.notified.get(&subject).copied();
-                // Conditions are ordered from most to least severe.
+                // Keep the more severe of the two conditions. A more severe condition compares as
+                // less.
                 let worse = previous
                     .filter(|previous| previous.condition < reported.condition)
                     .unwrap_or(reported);
@@ -821,14 +826,15 @@ impl Receiver {
     ) -> Option<Change> {
         let is = self.wanted_fact(source, &subject)?;
         let notified = self.last_certain_notification(&subject, is, now);
-        // Use `last_outage` only if the receiver was last told that the target is
-        // down, and the outage ended after the start of that reported downtime.
+        // Use `last_outage` only if the last notification to this receiver said that the target was
+        // down, and `last_outage` ended after the start time given in that notification.
         let knows_outage = notified.condition == Condition::Down;
         let reported_outage =
             last_outage.filter(|outage| knows_outage && outage.is.since > notified.since);
         let (was, is) = match reported_outage {
-            // The target or agent is healthy now, so report the end of `outage`. This is its most
-            // recent outage, so any later failure must have been too short to count as one.
+            // The target or agent is healthy now, so report the end of `outage` as its recovery. If
+            // it failed again after `outage`, that failure was too short to count as an outage,
+            // because `outage` is the most recent one.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
             // Report a new outage, because the target has recovered and failed again since it was
             // last reported as down.
@@ -841,10 +847,10 @@ impl Receiver {
     }
 
     /// Returns the last notification about `subject` (such as a target or agent) that can be
-    /// assumed to have reached the receiver.
+    /// assumed to have reached the receiver. `is` is the subject's current condition.
     ///
-    /// If that notification reported the current condition, `is`, but may have been lost, returns a
-    /// `Fine` notification instead. This causes an ongoing problem to be reported again.
+    /// If the last notification reported that same condition but may have been lost, this returns a
+    /// `Fine` notification instead, so that an ongoing problem is reported again.
     fn last_certain_notification(
         &self,
         subject: &Subject,

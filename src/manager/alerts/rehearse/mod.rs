@@ -293,8 +293,9 @@ impl<'f> ReplayManager<'f> {
             return now.after(pause);
         };
         // Don't skip ahead while an alert receiver is in its `group_wait` period, or has yet to see
-        // the results of this evaluation round. `pause` is the time until the receivers are next
-        // updated. It is below the maximum only if this round didn't update them.
+        // the results of this evaluation round. The second case is detected from `pause`, the time
+        // until the receivers are next updated: it is less than `MAX_ROUND_INTERVAL` only if this
+        // round didn't update them.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

@@ -134,7 +134,8 @@ impl ReceiverComparison {
     }
 }
 
-/// Formats a message count, or a dash if the rules don't define the receiver.
+/// Formats the number of messages sent to a receiver. `None` means that the receiver doesn't exist
+/// under the alert rules being replayed, and is shown as a dash.
 fn count_text(count: Option<u64>) -> String {
     match count {
         Some(count) => count.to_string(),

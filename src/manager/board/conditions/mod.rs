@@ -1,7 +1,9 @@
-//! Gives alert receivers read access to the condition of each target, certificate and agent.
+//! Gives alert receivers read access to the condition (such as fine or down) of each target,
+//! certificate and agent.
 //!
-//! A target's condition is the one last announced. It therefore does not change while the
-//! announcement of an outage is delayed, or while one of the target's dependencies is down.
+//! For a target, this is the condition that the manager last announced in an event. It therefore
+//! does not change while the announcement of an outage is delayed, or while one of the target's
+//! dependencies is down.
 
 use super::announce::SubjectIndex;
 use super::live_row::latest_result;
@@ -33,8 +35,9 @@ pub trait AlertSource {
     /// Builds the alert event for a change, including a description and the target's status as seen
     /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns the unmuted targets whose state is stale or unknown, each with the reason why it
-    /// can't be checked. This includes problems that are too recent to be reported yet.
+    /// Returns the unmuted targets whose state is unknown or stale (no recent results), each with
+    /// the reason why it can't be checked. This includes problems that are too recent to be
+    /// reported yet.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target's state is currently known and, if so, since when.
     fn visibility(&self, target: &Name) -> Visibility;

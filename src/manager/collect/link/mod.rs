@@ -195,7 +195,8 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells an agent that suspects an outage of its internet connection that it is mistaken.
+    /// Tells the agent that its internet connection is not down, to correct the agent's guess that
+    /// it is.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
         // Check that the agent is still connected and reports the state of its network (`path`). An
@@ -288,8 +289,9 @@ impl Link {
                 // already reported as events.
                 initial_error = reason;
             } else if is_reached && reason != initial_error && !self.is_stopped() {
-                // Log a repeated failure only if the agent was reachable. If a reachable agent
-                // fails to establish a session, it usually has the wrong key.
+                // Log a later failure only if its reason differs from the first and the agent was
+                // reachable. If a reachable agent fails to establish a session, it usually has the
+                // wrong key.
                 self.manager.report_failure(format!("agent {}: {reason}", self.name));
             }
             // Use the shortest reconnect delay after a successful connection. Also use it if the
@@ -339,7 +341,8 @@ impl Link {
             inner.has_unsaved_absence = true;
         }
         inner.shown.last_error.clone_from(&reason);
-        // Make any pending configuration due as soon as the agent reconnects.
+        // Reset the send time, so that any pending configuration is sent as soon as the agent
+        // reconnects.
         inner.offer_at = Mono(0);
         inner.unsaved = true;
         drop(inner);

@@ -24,8 +24,8 @@ const SEPARATOR: &str = "/";
 /// What was removed from the fleet file.
 struct Removal {
     targets: Vec<FleetTarget>,
-    /// The user's selectors that have recorded data but match nothing in the fleet file, because
-    /// their entries were removed earlier.
+    /// The command-line arguments that select entries which were removed earlier. They match
+    /// recorded data, but nothing in the fleet file.
     earlier: Vec<String>,
     /// The names of the agents, groups and alert receivers that were removed along with the
     /// targets.
@@ -93,8 +93,9 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
 }
 
 impl Removal {
-    /// Returns the arguments of the [`FORGET`] request to send to the manager. `has_data` lists the
-    /// selectors that match targets that were removed earlier.
+    /// Returns the arguments of the [`FORGET`] request to send to the manager. `selectors` are the
+    /// names, patterns or addresses that the user gave, and `has_data` lists those for which the
+    /// manager has recorded data.
     fn request<'a>(&'a self, selectors: &'a [String], has_data: &[&str]) -> Vec<&'a str> {
         let patterns = selectors.iter().filter_map(|text| text.parse::<Pattern>().ok());
         let groups: Vec<Pattern> = patterns.filter(Pattern::is_group).collect();
@@ -131,7 +132,8 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
 }
 
 /// Handles a [`HAS_DATA`] request. Returns the `selectors` for which there is recorded history, one
-/// per line. These are the ones that match a removed target, or a group that has ever had a target.
+/// per line. A selector has history if it matches a removed target, or a group that has ever
+/// contained a target.
 pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
     matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));

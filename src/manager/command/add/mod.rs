@@ -32,8 +32,9 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_add::*;
 
-/// Maximum length in bytes of a typed name that is kept as a target's comment. This is done if the
-/// name has letters that are not allowed in a target name.
+/// If the user enters a name with letters that can't be transliterated for use in a target name,
+/// the original name is saved as the target's comment. This is the maximum length of that comment
+/// in bytes.
 const TYPED_NAME_BYTES_MAX: usize = 200;
 /// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
@@ -190,8 +191,9 @@ pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     rows
 }
 
-/// Returns whether `text` contains a cell separator. Separators inside a `dns://` URL are ignored,
-/// because its query can contain a semicolon.
+/// Returns whether `text` looks like a table row, meaning that it contains `|`, `;`, `,` or a tab.
+/// Everything from `dns://` onwards is ignored, because the query of such a URL can contain a
+/// semicolon.
 fn is_table_row(text: &str) -> bool {
     let before_dns = text.split_once("dns://").map_or(text, |(before, _)| before);
     before_dns.contains(['|', ';', ',', '\t'])
@@ -430,9 +432,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Suggest `--group` if a new target will be probed by every agent. This applies to any target
-    // outside the groups that have their own agents, except for heartbeat checks and targets that
-    // only the manager probes.
+    // Suggest `--group` if a new target will be probed by every agent. That happens if the target
+    // is not in a group that has its own agents, unless it is a heartbeat check or only the manager
+    // probes it.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;

@@ -10,7 +10,8 @@ use crate::model::{CheckKind, Name, TargetAddress};
 
 /// Maximum length, in bytes, of a name component that is derived from free text.
 const NAME_PART_MAX: usize = 50;
-/// Lowercase letters, and the ASCII text that replaces each of them.
+/// ASCII transliterations of lowercase letters. In each pair, every letter in the first string is
+/// replaced by the second string.
 const TRANSLITERATIONS: &[(&str, &str)] = &[
     ("äæ", "ae"),
     ("öøœ", "oe"),
@@ -96,8 +97,8 @@ fn sanitize(text: &str) -> String {
     truncate(name.trim_matches('-'), NAME_PART_MAX).to_string()
 }
 
-/// Returns the text that stands for `letter` in a name, or `None` if there is none. Combining
-/// accents become an empty string.
+/// Returns the ASCII transliteration of `letter` for use in a name, or `None` if it has none.
+/// Combining accents become an empty string.
 fn transliterate(letter: char) -> Option<String> {
     if letter.is_ascii_alphanumeric() || "._".contains(letter) {
         return Some(letter.to_string());

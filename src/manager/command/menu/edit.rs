@@ -1,8 +1,8 @@
-//! The menu's "view and modify" screen, which lists the targets, agents and alerts in the fleet file
-//! and accepts commands that change them.
+//! The menu's "view and modify" screen, which lists the targets, agents and alerts in the fleet
+//! file and accepts commands that change them.
 //!
-//! A number always refers to the list as it was last displayed, even if another process has changed
-//! the file since then.
+//! An item number that the user types always refers to the list as it was last displayed, even if
+//! another process has changed the file since then.
 
 use std::io;
 
@@ -105,7 +105,7 @@ enum FollowUp {
 
 /// The result of one line of input.
 enum EditOutcome {
-    /// The user cancelled the question or left the current view.
+    /// The user cancelled a prompt or left the current view.
     Back,
     /// The fleet file was not changed. Holds the question to ask next, if any.
     Unchanged(Option<FollowUp>),

@@ -51,7 +51,8 @@ pub struct Menu<'a> {
     /// The manager in this process, or `None` if the manager runs in another process.
     pub core: Option<&'a Arc<Core>>,
     pub ask: &'a AskManager<'a>,
-    /// Whether to ask the user to confirm changes. Scripts don't expect such prompts.
+    /// Whether to ask the user to confirm changes. This is `false` if stdin is not a terminal,
+    /// because a script that supplies the input doesn't expect such prompts.
     pub confirms: bool,
     /// This machine's time zone, which is written into a new fleet file. `None` if it is unknown.
     pub zone: Option<Zone>,

@@ -154,8 +154,8 @@ impl<'s> LocationMatrix<'s> {
         self
     }
 
-    /// Returns the column indices, most unusual column first. A column is more unusual the fewer
-    /// other columns show the same state as it does for every target.
+    /// Returns the column indices, sorted so that columns with the rarest pattern of target states
+    /// come first. Two columns have the same pattern if they show the same state for every target.
     fn columns_by_rarity(&self) -> Vec<usize> {
         let mut columns: Vec<usize> = (0..self.locations.len()).collect();
         let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
@@ -190,7 +190,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         return Some(Cell::with_text(StateClass::Unreachable, "away"));
     }
     // Show "no network" if the agent has lost its internet connection and has no current result for
-    // the target. It may well have one, because it can still probe targets on its LAN.
+    // the target. An offline agent can still have current results for targets on its LAN.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
     if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));

@@ -117,7 +117,8 @@ fn add_location_columns(
     }
 }
 
-/// Appends each target's notes to its line, if there is space.
+/// Appends each target's notes, such as its error and certificate warnings, to its line if there is
+/// space.
 fn add_notes(
     lines: &mut [StyledLine],
     snapshot: &Snapshot,

@@ -165,8 +165,8 @@ impl FleetTimelines {
         outages
     }
 
-    /// Returns the outages of the target `parent` within `era`, the period in which another target
-    /// was configured to depend on it.
+    /// Returns the outages of `parent`, a target that another target depends on. Only outages
+    /// within `era`, the period in which that dependency was configured, are included.
     fn parent_outages(
         &self,
         layout: &FleetLayout,
@@ -232,7 +232,7 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
         times.extend(row.changes.iter().map(|(at, _)| *at));
     }
-    // `Wall(u64::MAX)` marks a period that has not ended, so nothing changes at that time.
+    // Drop `Wall(u64::MAX)`, which is not a real time but marks a period that has not ended.
     times.retain(|at| *at < Wall(u64::MAX));
     if let Some(first) = times.iter().min().copied() {
         times.extend(rules.changes().filter(|at| *at > first));

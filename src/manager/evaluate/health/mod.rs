@@ -80,7 +80,8 @@ impl Health {
         self.decided.iter_mut().chain(&mut self.recent).map(|(_, at)| at)
     }
 
-    /// Applies a streak of results, and changes the state if the rules call for it.
+    /// Applies a series of identical probe results, and changes the target's state if the
+    /// thresholds in `rules` are met.
     pub fn apply(&mut self, rules: &Rules, streak: Streak) {
         if matches!(self.decided, Some((State::Down, _))) {
             self.loss.discard_unanswered();

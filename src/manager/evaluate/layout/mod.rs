@@ -176,8 +176,8 @@ impl FleetLayout {
             self.add_dependency(target, parent, span);
         }
         for (target, parent, span) in former {
-            // Add a former dependency only if it doesn't form a cycle with the dependencies added
-            // so far.
+            // This dependency has since been removed from the fleet file. Add it only if it doesn't
+            // form a cycle with the dependencies added so far.
             if !self.depends_on(parent, target) {
                 self.add_dependency(target, parent, span);
             }

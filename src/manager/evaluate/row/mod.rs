@@ -173,7 +173,8 @@ impl RowTimeline {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN
         });
-        // Undo the stale state that was recorded when probing stopped.
+        // If probing stopped only a moment ago, remove the `Stale` state that was recorded when it
+        // stopped.
         if has_just_ended && self.is_stale() {
             Arc::make_mut(&mut self.changes).pop();
         }
@@ -282,8 +283,9 @@ impl RowTimeline {
         }
     }
 
-    /// Like [`Self::keep_latest`], but makes room by forgetting old slow periods first, so that a
-    /// target whose latency fluctuates keeps its outages.
+    /// Like [`Self::keep_latest`], but first reduces the number of state changes by treating old
+    /// slow periods as up. This stops frequent changes between up and slow from pushing outages out
+    /// of the timeline.
     pub(crate) fn keep_outages(&mut self, limit: usize) {
         if self.changes.len() > limit {
             merge_old_slow_periods(Arc::make_mut(&mut self.changes), limit);
@@ -369,7 +371,8 @@ impl RowTimeline {
         if latest.is_some_and(|(last_at, _)| last_at == at) {
             changes.pop();
         }
-        // Only the last change at or before the start of the window is needed.
+        // If this change is at or before the start of the timeline's window, drop all earlier
+        // changes. They no longer affect any state within the window.
         if at <= self.window.from {
             changes.clear();
         }

@@ -31,8 +31,8 @@ pub(crate) use records::SiteRecords;
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
 /// How long a disconnection or a pause in probing must last to count as an outage without further
-/// evidence. This is also the length below which an outage is merged into an adjacent outage, if
-/// there is one.
+/// evidence. Also, an outage that is shorter than this is merged into any outage that directly
+/// precedes or follows it.
 pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
 /// An agent that is stopped for at least this long is considered to have had an outage, rather than
 /// an ordinary restart.
@@ -117,8 +117,8 @@ pub(crate) struct Absence {
     /// The period of the disconnection. It ends at the reconnection, or at [`ONGOING`] if there has
     /// been none.
     pub span: Span,
-    /// `true` if this period began when the connection was lost, or `false` if it began when the
-    /// manager started.
+    /// `true` if the disconnection began with the loss of a connection. `false` if the agent had
+    /// not connected since the manager started, in which case `span` begins at the manager's start.
     pub follows_contact: bool,
     /// Whether the disconnection is assumed to be an outage at the agent's location, for lack of
     /// another explanation. This is the case if the manager was reachable, and the agent's records
@@ -131,8 +131,8 @@ pub(crate) struct Absence {
 pub(crate) struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
-    /// The time at which this struct was created, if the agent was connected then. `None` if it was
-    /// disconnected.
+    /// The time at which this information was collected, or `None` if the agent was disconnected at
+    /// that time.
     pub connected_at: Option<Wall>,
     /// The periods in which the agent had anchors (targets used to test its uplink).
     pub anchored: Vec<Span>,

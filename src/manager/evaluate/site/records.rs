@@ -54,7 +54,8 @@ struct Run {
     /// The probe interval and the number of targets that the agent resumed probing at startup, or
     /// `None` if it had no targets to resume.
     resumed: Option<Schedule>,
-    /// The number of records that were lost after the last known record.
+    /// The number of records that are known to have been lost since this run's latest surviving
+    /// record.
     lost_count: u64,
     /// The ongoing fault of the LAN, if any.
     lan: Option<SiteOutage>,
@@ -125,8 +126,8 @@ impl SiteRecords {
             Body::Clock { boot, up_ms } => run.apply_clock(boot, *up_ms, at),
             Body::Began { interval, resumed: true, .. } => run.resume_target(*interval),
             Body::Path { path, .. } => {
-                // A manager has disproved the agent's guess that its internet connection was down,
-                // so discard that outage and the periods that it excused.
+                // A manager has disproved the agent's guess that its internet connection was down.
+                // Discard that outage, and the periods in which failed probes were blamed on it.
                 if let Some(guess) = run.line.take_if(|_| path.overruled) {
                     self.excused.retain(|period| period.last < guess.from);
                 }

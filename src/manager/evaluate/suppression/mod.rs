@@ -48,8 +48,9 @@ impl Suppression {
 /// Returns the periods in which an uplink or dependency was down or unreachable. `cause` is the
 /// timeline of that uplink or dependency.
 ///
-/// Gaps without results count neither as failures nor as successes. `interval` returns the probe
-/// interval at a given time.
+/// A period without results is not an outage, but doesn't count as a successful probe either.
+/// `interval` returns the probe interval at a given time, which is used to estimate when the last
+/// probe before an outage succeeded.
 pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Vec<Suppression> {
     let mut outages: Vec<Suppression> = Vec::new();
     let mut has_answered = false;
@@ -63,8 +64,8 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
                 last.span.until = span.until;
                 continue;
             }
-            // Only a gap in the results separates this outage from the previous one, so both follow
-            // the same successful probe.
+            // No probe has succeeded since the previous outage; there was only a gap in the
+            // results. Reuse that outage's time of the last successful probe.
             Some(last) if !has_answered => last.last_answer,
             // Assume that the last successful probe was one interval before this failure, but no
             // earlier than the end of the previous outage.

@@ -158,9 +158,9 @@ pub(crate) fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
     }
 }
 
-/// Shortens `changes` to `limit` entries, as far as that is possible by treating the oldest slow
-/// periods as up. This doesn't change the uptime, whereas dropping the oldest changes would lose
-/// outages. The newer half of the changes is left alone.
+/// Tries to shorten `changes` to `limit` entries by treating the oldest slow periods as up. This
+/// preserves the uptime, whereas dropping the oldest changes would lose outages. The newer half of
+/// `changes` is never modified, so the result may still exceed `limit`.
 pub(crate) fn merge_old_slow_periods(changes: &mut Vec<StateChange>, limit: usize) {
     while changes.len() > limit {
         let older_half = &changes[..changes.len() / 2];

@@ -41,9 +41,9 @@ struct Waiting<K, T> {
     /// Whether this failure may have been caused by a brief network outage. If so, neither the
     /// target nor the agent's network is blamed for it until the target's next result arrives.
     is_doubted: bool,
-    /// Whether this failure follows a failure of the same target that may be due to a brief network
-    /// outage (`is_doubted`). If so, both are attributed to the same cause: either the target or
-    /// the agent's network.
+    /// Whether an earlier failure of the same target is marked `is_doubted`, meaning that a brief
+    /// network outage may have caused it. If so, both failures are attributed to the same cause:
+    /// either the target or the agent's network.
     is_next: bool,
 
     /// Whether the agent's network was working during the probe, or `None` if that is not known
@@ -96,8 +96,8 @@ pub struct NetworkState {
 /// and `T` is a probe result.
 #[derive(Debug)]
 pub struct Network<K, T> {
-    /// The agent's connectivity to this host, to private networks and to the internet, in that
-    /// order.
+    /// The agent's connectivity to each address scope, in this order: its own host, private
+    /// networks and the internet.
     ways: [Route; 3],
     /// The unanswered probes, oldest first, that are buffered until it is known whether the target
     /// or the agent's network is at fault.
@@ -117,9 +117,13 @@ impl<K, T> Default for Network<K, T> {
 }
 
 impl<K: Clone + Eq + Hash, T> Network<K, T> {
-    /// Records that a host answered a probe. `distance` is the host's address scope, and `began` is
-    /// when the probe started. Buffered failures in that scope or a nearer one that began no later
-    /// are blamed on their targets, unless the network may just have recovered from an outage.
+    /// Records that a host answered a probe. `distance` is the host's address scope (this host, the
+    /// LAN or the internet), and `began` is when the probe started.
+    ///
+    /// The answer shows that the network worked, so buffered failures are blamed on their targets,
+    /// unless the network may just have recovered from an outage. This applies only to failed
+    /// probes that started no later than `began`, and whose address scope is `distance` or a nearer
+    /// one.
     pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
         for route in &mut self.ways[..=distance as usize] {
@@ -199,8 +203,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first_began) {
-                // Hosts at this distance are reachable, so check the next address scope. The order
-                // is this host, private networks, then the internet.
+                // A host in this address scope or beyond has responded since the failures began, so
+                // move on to the next scope. The order is this host, private networks, then the
+                // internet.
                 continue;
             }
             let is_late = now.since(first_began) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -272,8 +277,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.iter().any(|waiting| waiting.silence.target == *target)
     }
 
-    /// Returns whether any failed probe can't be classified until another host responds and so
-    /// proves that the agent's network works.
+    /// Returns whether any failed probe is still waiting for a response from another host. Such a
+    /// response would prove that the agent's network works, so that the failure can be classified.
     pub fn is_open(&self) -> bool {
         self.waiting.iter().any(Waiting::is_open)
     }

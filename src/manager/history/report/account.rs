@@ -46,8 +46,8 @@ pub(super) struct PartialOutage {
 pub(super) struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
-    /// When the maintenance window was added to the fleet file, or `None` if it was added before
-    /// this occurrence began.
+    /// When the maintenance window was added to the fleet file, if it was added retroactively.
+    /// `None` if it was already in the file when this occurrence of the window began.
     pub entered_afterwards: Option<Wall>,
     /// The maintenance window's comment, as plain text. It must be escaped before it is displayed.
     pub comment: Option<String>,
@@ -99,8 +99,8 @@ impl<'w> Accountant<'w> {
             stats.time.merge(&target.ledger.totals(span));
         }
 
-        // Compute how much time retroactive maintenance windows exclude from the uptime
-        // calculation.
+        // Compute how much time was excluded from the uptime calculation after the fact, by
+        // maintenance windows that were added to the fleet file later.
         let scoped = &self.past.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
         let excluded_in_advance = excluding
@@ -171,9 +171,9 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // During an outage of unknown cause at the agent's site, a running agent reports
-            // inconclusive results because it suspects its own network. Attribute those results to
-            // its internet connection (`Line`).
+            // During an outage of unknown cause at the agent's location, a running agent reports
+            // inconclusive results because it suspects its own network. Attribute that unobserved
+            // time to the agent's internet connection (`UnobservedCause::Line`).
             explanation(
                 UnobservedCause::Line,
                 unexplained_outages.clone().without(&stopped),
@@ -200,8 +200,8 @@ impl<'w> Accountant<'w> {
     }
 
     /// Returns the time tolerance for matching a target's results to other events, such as an
-    /// outage at the agent's location. The tolerance is the time it takes for one of the target's
-    /// results to become stale.
+    /// outage at the agent's location. The tolerance is how long the target can go without a new
+    /// result before its state is considered out of date (stale).
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -320,8 +320,9 @@ impl<'w> Accountant<'w> {
 
         let mut outages = Vec::new();
         for span in failures.intersection(&up).iter() {
-            // Skip a brief failure directly before or after a full outage. It only reflects that
-            // agents notice the start and the end of an outage at slightly different times.
+            // Skip this agent's failure if it is brief and comes directly before or after an
+            // overall outage of the target. It only reflects that agents notice the start and the
+            // end of an outage at slightly different times.
             let adjoins_outage =
                 down.contains(span.until) || down.contains(span.from.offset_by(-1));
             if adjoins_outage && span.until.since(span.from) <= self.margin(label) {

@@ -130,12 +130,14 @@ impl Ledger {
         ledger
     }
 
-    /// Returns the start of the earliest period in the ledger, or `None` if the ledger is empty.
+    /// Returns the start of the first period (of uptime, downtime, excluded or unobserved time), or
+    /// `None` if there are no periods.
     pub fn start(&self) -> Option<Wall> {
         self.0.first().map(|(span, _)| span.from)
     }
 
-    /// Returns how much of `period` was up, down, excluded and unobserved.
+    /// Returns how much time within `period` the target spent up, down, excluded from uptime, and
+    /// unobserved (in an unknown state).
     pub fn totals(&self, period: Span) -> TimeTotals {
         let first = self.0.partition_point(|(span, _)| span.until <= period.from);
         let mut totals = TimeTotals::default();

@@ -72,7 +72,7 @@ pub struct ProbeCounts {
     pub latencies: Histogram,
     /// The number of successful results that have no latency, such as heartbeat check-ins.
     untimed: u64,
-    /// The share of connections that needed a retransmission.
+    /// The packet loss: the fraction of connections or requests that lost a packet.
     pub loss: Ratio,
 }
 
@@ -264,8 +264,8 @@ impl Report {
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
             // Count unobserved time as downtime by adding it to the denominator. Per-agent
-            // statistics don't track unobserved time, so use the agent's scheduled probing time as
-            // a lower bound.
+            // statistics don't track unobserved time, so make the denominator at least the time for
+            // which the agent was scheduled to probe.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
@@ -327,8 +327,8 @@ fn target_report(
     }
     let existed = history.existed(label, selection);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
-    // If no manager has loaded the target from the fleet file yet, it counts as added just now.
-    // Include it in a report that ends now, even though it has no history.
+    // A target that is in the fleet file but that no manager has loaded yet is treated as added
+    // just now. Include such a target in a report that ends now, even though it has no history.
     let is_new = target.added() == window.until;
     if existed.is_empty() && !is_migrated && !is_new {
         return None;
@@ -448,8 +448,8 @@ fn make_names_unique(targets: &mut [TargetReport]) {
     let mut used_names: HashSet<Name> = name_holders.map(|target| target.name.clone()).collect();
     for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
         if used_names.contains(&target.name) {
-            // Prefer the target's unique `label`, because users can pass it on the command line to
-            // select the target.
+            // Prefer the suffixed name that the target already has in `label`, because users can
+            // pass that name on the command line to select the target.
             let is_label_usable =
                 target.label.as_str().starts_with(&format!("{}.former", target.name))
                     && !used_names.contains(&target.label);

@@ -90,7 +90,7 @@ impl ReportRequest {
 }
 
 impl Report {
-    /// Formats the report. As CSV, it has one row per target.
+    /// Formats the report in the given `format`. The CSV format has one row per target.
     pub(crate) fn render(&self, format: Format) -> String {
         match format {
             Format::Text => self.text(),

@@ -64,8 +64,9 @@ impl Report {
         format!("{heading}: {}", self.describe_period())
     }
 
-    /// Formats one row for `stats_table`: the name, probe count, uptime, observed share, outage
-    /// statistics and latencies. A missing value is shown as a dash.
+    /// Formats one row for `stats_table`: the name, probe count, uptime, percentage of time in
+    /// which the state was known, outage statistics and latencies. A missing value is shown as a
+    /// dash.
     fn stats_row(&self, name: &str, stats: &ReportStats) -> [String; 11] {
         let ReportStats { counted, uptime, .. } = stats;
         let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(format_latency)));

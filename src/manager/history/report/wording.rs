@@ -96,8 +96,9 @@ impl Report {
         caveats
     }
 
-    /// Returns a sentence that names the targets that were added or removed during the period, if
-    /// there are any. Without it, a reader would take their uptime for that of the whole period.
+    /// Returns a sentence that names the targets that were added or removed during the period, or
+    /// `None` if there are none. The sentence warns the reader that their uptime covers only part
+    /// of the period.
     fn describe_partial_coverage(&self) -> Option<String> {
         let period_ms = span_ms(Span { from: self.since, until: self.until });
         let mut names = Vec::new();
@@ -112,14 +113,15 @@ impl Report {
         Some(format!("Monitored for only part of this period: {}.", self.list_targets(names)))
     }
 
-    /// Returns the unobserved periods, oldest first. Overlapping periods of targets in the same
-    /// group are joined if they have the same cause.
+    /// Returns the periods in which a target's state was unknown, oldest first. Overlapping periods
+    /// are merged if they have the same cause and their targets are in the same group.
     pub(super) fn unobserved_periods(&self) -> Vec<UnobservedPeriod<'_>> {
         let mut by_group_and_cause: BTreeMap<_, Vec<UnobservedPeriod<'_>>> = BTreeMap::new();
         for target in &self.targets {
             for (span, cause) in target.ledger.unobserved() {
-                // Skip short periods before joining, so that a target with a tiny gap is not listed
-                // under another target's long one.
+                // Skip short periods before overlapping ones are merged. Otherwise, a target that
+                // was unobserved only briefly would be listed as part of another target's long
+                // period.
                 if span.until.since(span.from) < LISTED_MIN {
                     continue;
                 }

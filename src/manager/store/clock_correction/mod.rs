@@ -63,8 +63,8 @@ struct Offset {
 struct BootTime {
     ms: i64,
     /// Whether the boot time is only an estimate. The estimate assumes that the host rebooted right
-    /// after this boot's last record, so it is the time of the next boot minus the uptime at that
-    /// record.
+    /// after the last record of this boot. It is computed as the time of the next boot minus the
+    /// host's uptime at that last record.
     is_estimate: bool,
 }
 
@@ -85,8 +85,8 @@ impl Clocks {
             runs.entry(epoch).or_default().push(offset);
         }
 
-        // Use the latest clock offset only if it was measured for this agent ID. It may come from
-        // another machine that used the same agent name.
+        // Use the latest clock offset only if it was measured for this agent ID. An offset with a
+        // different ID may come from another machine that used the same agent name.
         let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
         let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
         Clocks { runs, default_ahead_ms }
@@ -156,8 +156,8 @@ impl ClockSetting {
         Some(self.base_ms.saturating_sub(self.ahead_ms?))
     }
 
-    /// Returns the time, in Unix milliseconds, of the first record that was written under this
-    /// clock setting. `booted_ms` is when the agent's host booted.
+    /// Returns the time, in Unix milliseconds, of the first record that the agent wrote while this
+    /// setting of its host's clock was in effect. `booted_ms` is when the host booted.
     fn first_record_ms(&self, booted_ms: i64) -> Option<i64> {
         self.up_ms.map(|(first, _)| booted_ms.saturating_add(signed(first)))
     }
@@ -179,9 +179,9 @@ impl AgentState {
             self.announced_epochs.clear();
         }
 
-        // The two readings of the manager's clock only narrow the agent's clock offset down to a
-        // range, which is wide on a slow link. Keep the previous offset if it is in that range.
-        // Otherwise use zero if that is in range, or else the range's midpoint.
+        // The agent read its clock at an unknown moment between the manager's two readings, so the
+        // offset is only known to lie in a range, which is wide on a slow link. Use the first of
+        // these that lies in the range: the previous offset, zero, or the range's midpoint.
         let min_ms = diff_ms(at, between[1]);
         let max_ms = diff_ms(at, between[0]);
         let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
@@ -236,21 +236,24 @@ impl AgentState {
         self.record_measurement(measured, current.last + 1);
     }
 
-    /// Infers the uptime for an older agent that doesn't report it, assuming that its clock has not
-    /// been stepped since its last `clock` record.
+    /// Infers the host's uptime for an older agent that doesn't report it. Assumes that the host's
+    /// clock has not been stepped since the agent's last `clock` record.
     fn infer_uptime(&self, at: Wall, epoch: Epoch) -> Option<HostUptime> {
         let set = self.clock_sets.iter().rfind(|set| set.epoch == epoch)?;
         let ms = diff_ms(at, Wall(0)).saturating_sub(set.base_ms);
         Some(HostUptime { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
     }
 
-    /// Returns how many milliseconds to add to the estimated boot time, `previous_ms`, after a new
-    /// keepalive.
+    /// Returns how many milliseconds to add to `previous_ms`, the estimated boot time of the
+    /// agent's host, after a new keepalive.
     ///
-    /// A delayed keepalive makes the boot appear later than it was, so a forward shift is limited
-    /// to what clock drift could explain. There is no limit if the keepalive's timestamp agrees
-    /// with the manager's clock, which shows that it was not delayed. The shift then means that the
-    /// host was suspended, and that its uptime stood still meanwhile.
+    /// The boot time is estimated as the keepalive's arrival time minus the uptime that it reports.
+    /// A delayed keepalive makes this estimate too late, so a forward shift is limited to what
+    /// clock drift could explain.
+    ///
+    /// There is no limit if the keepalive's timestamp agrees with the manager's clock, which shows
+    /// that it was not delayed. In that case, a shift means that the host was suspended and its
+    /// uptime did not advance.
     fn boot_time_shift(&self, previous_ms: i64, at: Wall, up_ms: u64, now: Wall) -> i64 {
         let shift_ms = diff_ms(now, Wall(up_ms)).saturating_sub(previous_ms);
         if is_near(diff_ms(at, now), 0) {
@@ -395,9 +398,9 @@ impl AgentState {
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // This record may already have been received under another epoch, if the agent was restored
-        // from a snapshot while the manager's disk was failing. Remove the `ClockSetting` that was
-        // created then, so that it doesn't shift the other epoch's timestamps.
+        // Remove any `ClockSetting` that was created from this same record under another epoch, so
+        // that it doesn't shift that epoch's timestamps. A record can arrive under two epochs if
+        // the agent was restored from a snapshot while the manager's disk was failing.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -556,8 +559,9 @@ impl AgentState {
         if let Some(offset_ms) = &mut self.clock_offset_ms {
             *offset_ms = offset_ms.saturating_sub(by_ms);
         }
-        // Until the first keepalive after a restart, the measurements date from before the restart.
-        // `reconcile_after_restart` decides whether they need correcting.
+        // Don't adjust the measurements if no keepalive has arrived since the manager restarted.
+        // They date from before the restart, and `reconcile_after_restart` will decide whether they
+        // need correcting.
         if !self.has_compared {
             return;
         }

@@ -174,7 +174,8 @@ impl History {
             return indexed.tail(self.agent);
         }
         let order = match run.order {
-            // An order of 0 means that the run is new, so place it after all known runs.
+            // `order` is the position of this run among all runs of the agent. It is 0 for a new
+            // run, so place that run after all known ones.
             0 => self.index.next_order().max(self.runs.next_order()),
             order => order,
         };
@@ -413,9 +414,10 @@ impl History {
         let end = self.end_of_oldest(epoch)?;
         let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
         self.runs.record_deletion(&end);
-        // Save the deletion to disk before removing the segment. Otherwise, a crash in between
-        // would make the deleted records look like data loss. If the save fails because the disk is
-        // full, retry it once the removal has freed space.
+        // Record the deletion in the run log on disk before removing the segment file. In the
+        // opposite order, a crash between the two steps would make the deleted records look like
+        // data loss. If saving the log fails, for example on a full disk, retry once the removal
+        // has freed space.
         let saved = self.save_runs();
         self.index.remove_through(epoch, through, None)?;
         saved.or_else(|_| self.save_runs())?;
@@ -430,8 +432,8 @@ impl History {
             return Ok(self.tail(epoch));
         };
         // If the oldest segment's file is gone, assume that it ended where the next segment starts.
-        // This is only a fallback, because the records of any lost segment between the two would
-        // then count as deliberately deleted.
+        // Otherwise, read its real end from the file. The assumption is a last resort: if a segment
+        // between the two was lost, its records would be counted as deliberately deleted.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

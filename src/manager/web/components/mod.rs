@@ -255,8 +255,9 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
         x += width;
     }
 
-    // The bars are drawn as the dashes of a line. The style sheet's dash pattern fits hourly and
-    // daily bars, so override it for single-probe bars, which are spaced differently.
+    // Adjacent bars are drawn as one dashed SVG line, with one dash per bar. The style sheet's dash
+    // pattern fits hourly and daily bars. Override it for bars that each show a single probe,
+    // because they are spaced differently.
     let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
     let mut content = String::new();
     for (style, data) in paths {
@@ -312,7 +313,7 @@ pub struct Table<'v> {
     pub view: &'v View,
     /// The period that one uptime bar represents.
     pub bar_unit: Series,
-    /// How far back the longest history of any row in the table goes.
+    /// The age of the oldest data in any row of the table.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
     pub has_silences: bool,

@@ -165,9 +165,8 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
-        // If the host or port contains variables, truncate the URL after the last one. That
-        // variable's value may contain a slash, which would make the rest of the URL part of the
-        // path.
+        // If the host or port contains variables, cut the URL off after the last variable. Its
+        // value may contain a slash, in which case the text after it would belong to the path.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
         url[..end].to_string()
     }

@@ -165,7 +165,8 @@ impl Field for AlertEvent {
     }
 
     fn write(&self, out: &mut String) {
-        // Certificate and location events use the key `target`; their `kind` tells them apart.
+        // For a certificate event or a partial outage (`Locations`), write the target's name under
+        // the JSON key `target` too. The `kind` field distinguishes these from other target events.
         let key = match &self.subject {
             Subject::Certificate(_) | Subject::Locations(_) => "target",
             subject => subject.key(),

@@ -35,9 +35,9 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
-    /// Whether this is the built-in agent, added implicitly rather than enabled in the fleet file.
-    /// By default, it then handles only the targets that must not be sent to all agents: heartbeats
-    /// and targets with credentials.
+    /// Whether this is the built-in agent and was added implicitly, without being enabled in the
+    /// fleet file. An implicitly added agent by default handles only the targets that must not be
+    /// sent to all agents: heartbeats and targets with credentials.
     pub(crate) is_implied: bool,
 }
 

@@ -30,7 +30,8 @@ impl FleetTarget {
 /// Reports targets whose credentials would be sent to the wrong agent.
 ///
 /// By default, a target with credentials is assigned to the manager's built-in agent. If a remote
-/// agent uses the built-in agent's name, such a target must list its agents explicitly.
+/// agent has the same name as the built-in agent, it would receive the credentials instead. In that
+/// case, each target with credentials must list its agents explicitly.
 pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
     if !fleet.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && !agent.is_built_in()) {
         return;

@@ -22,8 +22,8 @@ impl Fleet {
     /// `c3-nas: interval 10s → 1m`. Changes beyond `LINES_MAX` are only counted, in a final line.
     pub fn changes_since(&self, before: &Fleet) -> Vec<String> {
         let mut old_entries = before.entries_to_compare(self);
-        // File renamed targets under their new names, so that they are reported as changed rather
-        // than as removed and added.
+        // Move the old entries of renamed targets to their new names, so that these targets are
+        // reported as changed rather than as removed and added.
         let mut renamed = Vec::new();
         for target in &before.targets {
             let name = self.catalogue.current_name(&target.name, before.catalogue.stamp());

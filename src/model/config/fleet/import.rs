@@ -246,7 +246,7 @@ fn split_lines(list: &str) -> Vec<&str> {
 }
 
 /// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
-/// a number (`rack #2`), or is a cell of its own.
+/// a number (`rack #2`), or is followed by a column separator, as in the table header `# | Host`.
 fn strip_comment(line: &str) -> &str {
     for (offset, _) in line.match_indices('#') {
         let before = &line[..offset];
@@ -328,8 +328,9 @@ fn is_divider(line: &str) -> bool {
     line.chars().all(|c| c.is_whitespace() || ",;|-:=+".contains(c))
 }
 
-/// Returns whether `start`, the text before a line's first `://`, is a single word after a quote or
-/// a similar character. The line's first separator may then come after the URL.
+/// Returns whether `start`, the text before a line's first `://`, looks like the start of a quoted
+/// URL, such as `"https`: a single word preceded by a quote or similar character. If so, the first
+/// cell separator may come after the URL.
 fn is_quoted_scheme(start: &str) -> bool {
     let start = start.trim_start();
     !start.starts_with(char::is_alphanumeric) && !start.contains([' ', '\t', '='])
@@ -500,8 +501,8 @@ fn find_address(text: &str) -> Option<&str> {
         let url = strip_brackets(word);
         let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
 
-        // Accept an IP address only if it is a single host, not a network (`10.0.0.0/24`) or a list
-        // (`10.0.0.1/.2`).
+        // Accept an IP address only if it refers to a single host. Skip networks (`10.0.0.0/24`)
+        // and shorthand for several hosts (`10.0.0.1/.2`).
         let (ip, suffix) = word.split_once('/').unwrap_or((word, ""));
         let is_network = !suffix.is_empty() && ip.ends_with(".0");
         if !is_network && !suffix.starts_with('.') && ip.parse::<IpAddr>().is_ok() {
@@ -548,8 +549,8 @@ fn find_protocol(text: &str) -> Option<Protocol> {
         .map(|(_, protocol)| protocol)
 }
 
-/// Returns one service for each combination of host and port in a row. `cells` is empty if `line`
-/// could not be split into cells.
+/// Returns one `Service` (a potential target) for each combination of host and port in a row of the
+/// imported list. `cells` is empty if `line` could not be split into cells.
 fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
     let (port_cells, other_cells): (Vec<&TitledCell>, Vec<&TitledCell>) =
         cells.iter().partition(|cell| {
@@ -601,7 +602,7 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
 fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
     let mut words = Vec::new();
     for cell in cells.iter().filter(|cell| cell.text.split(' ').count() <= 3) {
-        // Skip web addresses, whose paths can contain any word.
+        // Skip URLs, because a word in a URL's path could be mistaken for a protocol name.
         let is_web_address = |word: &str| word.contains("http://") || word.contains("https://");
         words.extend(cell.text.split(' ').filter(|word| !is_web_address(word)));
     }

@@ -144,8 +144,8 @@ impl Fleet {
     /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. When
     /// serializing, it is included in `agents` only if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        // Derive the values of the `agents` and `local` keys from `self.agents` first, because this
-        // function is used for serializing as well as for parsing.
+        // First convert `self.agents` to the values of the `agents` and `local` keys. These values
+        // are what gets written when this function is used for serializing.
         self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());

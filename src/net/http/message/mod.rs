@@ -177,7 +177,8 @@ pub(crate) struct Body<'s> {
     /// The length of the slice that was returned last. Those bytes have not yet been consumed from
     /// the source's buffer.
     lent: usize,
-    /// Whether a chunk has been read, in which case its line ending precedes the next chunk size.
+    /// Whether at least one chunk has been read. If so, the line ending after that chunk must be
+    /// skipped before reading the next chunk's size.
     has_read_chunk: bool,
 }
 

@@ -136,8 +136,9 @@ fn handle_connection(
     // Insert the status line and headers into the body's buffer, because copying a large body would
     // double its memory use.
     bytes.splice(..0, head.into_bytes());
-    // If the client has the access token, never mark it as idle, so that it can't be evicted for
-    // reading slowly.
+    // If the client has the access token, never mark its connection as idle. Idle connections can
+    // be closed to make room for new ones, and that must not happen just because this client reads
+    // slowly.
     let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };
     permit.set_idle(idle_from);
     send(&mut stream, &bytes)?;

@@ -388,8 +388,8 @@ impl Handshake {
     fn or_refuse<T>(&mut self, outcome: Result<T, Refusal>) -> Result<T, Error> {
         outcome.map_err(|refusal| {
             if let Some(text) = refusal.reply {
-                // Ignore a send error: the peer may already have disconnected, and the reason for
-                // rejecting it is more useful.
+                // Ignore a send error, because the peer may already have disconnected. It is more
+                // useful to return the reason why the peer was rejected.
                 let _ = self.send(&Message::Bye { text }.line());
             }
             Error::with_kind(refusal.kind, text::truncate(&refusal.text, TEXT_LEN_MAX))

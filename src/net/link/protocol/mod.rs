@@ -124,8 +124,8 @@ pub struct EpochRange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     pub epoch: Epoch,
-    /// The parent epoch (agent run). Records up to sequence number `after` stay in the parent, and
-    /// the new epoch continues numbering from there.
+    /// The epoch (agent run) from which the new epoch branches off. Records up to sequence number
+    /// `after` stay in this parent epoch, and the new epoch starts at `after + 1`.
     pub of: Epoch,
     pub after: u64,
 }
@@ -306,8 +306,9 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// Sent by a manager to tell the agent that its internet connection is not down after all. The
-    /// same targets are failing for an agent at another location, so the targets are at fault.
+    /// Sent by a manager to overrule an agent that has concluded that its internet connection is
+    /// down. The targets that the agent can't reach are also failing for an agent at another
+    /// location, so the targets are at fault.
     Overrule,
     /// The reason why the sender is closing the session.
     Bye {

@@ -27,8 +27,8 @@ const RECENT_FOR: Duration = Duration::from_secs(300);
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// How long a lookup may be pending before it counts as failing.
 const HANGING_AFTER: Duration = Duration::from_secs(3);
-/// The maximum number of addresses cached for a name. The list of preferred addresses has the same
-/// limit.
+/// The maximum number of addresses cached for a name. It also limits the list of preferred
+/// addresses, which are tried first because they have accepted connections before.
 const ADDRS_MAX: usize = 32;
 
 /// The prefix that the standard library adds to the text of `gai_strerror`.

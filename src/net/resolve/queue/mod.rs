@@ -35,7 +35,8 @@ struct GroupState {
 #[derive(Debug)]
 pub(super) struct LookupQueue {
     groups: HashMap<Group, GroupState>,
-    /// The groups that have waiting lookups, in round-robin order.
+    /// The keys of `groups` that have lookups waiting. These groups take turns to start a lookup,
+    /// in this order.
     turns: VecDeque<Group>,
     free_threads: usize,
 }

@@ -142,7 +142,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let mut reply = self.read_server_flight(&keys(&handshake_secret, "s hs traffic", &hash))?;
         let hash = cipher.hash().digest(&self.transcript);
         self.reading.change_keys(keys(&master_secret, "s ap traffic", &hash))?;
-        // The reply is empty unless the server requested a client certificate.
+        // `reply` is non-empty only if the server requested a client certificate. We have none to
+        // send, so the server may still refuse the connection.
         let may_be_refused = !reply.is_empty();
         self.transcript.extend_from_slice(&reply);
         reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
@@ -207,8 +208,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                     reply =
                         message(CERTIFICATE, &[&[context.len() as u8], context, &[0; 3]].concat());
                 }
-                // `verify_signature` clears the certificate, so if one remains, no
-                // CertificateVerify followed it.
+                // `verify_signature` clears `self.certificate`. If it is still set, the server sent
+                // a certificate without a CertificateVerify message, so reject the handshake.
                 FINISHED if self.client.wants_proof && !self.certificate.is_empty() => {
                     return Err(protocol_error(
                         "the server did not prove that it has its certificate's private key",

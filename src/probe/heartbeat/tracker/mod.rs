@@ -25,8 +25,8 @@ use crate::model::{Failure, FailureKind, Mono, Wall};
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
-/// The largest wall clock adjustment that is ignored. A larger one also shifts the saved start time
-/// of the wait for the next check-in.
+/// The largest wall clock adjustment that is ignored. After a larger one, the tracker corrects its
+/// saved timestamp of when it began waiting for the job's next check-in.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
@@ -60,7 +60,7 @@ words! {
 }
 
 words! {
-    /// How overdue the job's next check-in is, if at all.
+    /// Whether the job's next check-in is not due yet, overdue or missed.
     pub enum Phase {
         Early = "early",
         /// The check-in is overdue, but the grace period has not expired yet. This process was
@@ -226,9 +226,9 @@ impl Tracker {
         self.polled_age = Some(Duration::ZERO);
     }
 
-    /// Updates how overdue the job's check-in is at `now`. A passed deadline counts as missed only
-    /// if this process was listening both at the due time and at the deadline. Otherwise, a new
-    /// period starts.
+    /// Updates how overdue the job's check-in is at `now`. A check-in counts as missed only if this
+    /// process was listening both when the check-in became due and when its final deadline passed.
+    /// If it was not, the wait for a check-in starts over at that deadline.
     fn advance(&mut self, has_listener: bool, now: Moment) {
         let age = self.age(now);
         let previous_age = self.polled_age.replace(age);

@@ -28,7 +28,7 @@ const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}
 pub(super) enum Charset {
     Utf8,
     Latin1,
-    /// A character set that can't be decoded, with its name.
+    /// An unsupported character set. Holds its name.
     Other(String),
 }
 

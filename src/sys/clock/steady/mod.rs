@@ -48,8 +48,9 @@ pub struct SteadyClock {
     /// The time that the host's clock must reach before it is trusted. This is `None` unless that
     /// clock appears never to have been set.
     unset_until: Option<Wall>,
-    /// A jump in the host's clock that has not been applied to this clock yet. Holds the host's
-    /// [`Reading::zero_ms`] after the jump, and the time at which the jump was first seen.
+    /// A jump in the host's clock that has not been applied to the steady clock yet. Holds the new
+    /// offset of the host's wall clock from its monotonic clock ([`Reading::zero_ms`]), and the
+    /// time at which the jump was first seen.
     pending_step: Option<(i64, Mono)>,
     slept_ms: u64,
     /// The latest time that [`SteadyClock::now`] has returned.
@@ -124,7 +125,8 @@ impl SteadyClock {
             self.zero_ms = zero_ms;
             return self.pending_step.take().map(|_| ClockChange::Back);
         }
-        // A further jump restarts the settling period.
+        // A jump is accepted once the clock has been stable for `STEP_SETTLE_TIME`. Restart that
+        // wait if the clock has jumped again.
         let stable_since = match self.pending_step {
             Some((pending_ms, since)) if pending_ms.abs_diff(zero_ms) <= JUMP_MS => since,
             _ => reading.mono,

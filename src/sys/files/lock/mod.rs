@@ -96,9 +96,10 @@ mod system {
         SocketAddr::from_abstract_name(name)
     }
 
-    /// Locks `dir` by binding its abstract socket and its `lock` socket; either one is enough.
-    /// Waits up to `BIND_TIMEOUT` if the abstract socket is taken. Fails with `AddrInUse` if
-    /// another process holds the lock.
+    /// Locks `dir` by binding two Unix sockets: an abstract socket named after the directory, and
+    /// the `lock` socket inside it. Succeeds if at least one of them can be bound. Waits up to
+    /// `BIND_TIMEOUT` if the abstract socket is taken. Fails with `AddrInUse` if another process
+    /// holds the lock.
     pub fn acquire(dir: &Path) -> io::Result<DirLock> {
         let address = abstract_address(dir)?;
         let deadline = clock::mono().after(BIND_TIMEOUT);

@@ -69,8 +69,9 @@ pub fn shrink(path: &Path, text: &str) -> Result<()> {
     }
 }
 
-/// Reads a segment and returns its compacted text, however little that saves. Corrupt or missing
-/// records become gap records. `in_flight` and `singles` are as in `compact`.
+/// Reads a segment and returns its compacted text, even if that is barely smaller than the
+/// original. Corrupt or missing records become gap records. See `compact` for the meaning of
+/// `in_flight` and `singles`.
 fn summarised(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Result<String> {
     let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
     let mut compactor =
@@ -79,7 +80,8 @@ fn summarised(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Result
         match scanner.item()? {
             Item::Line(span, line) => compactor.add_line(span, line),
             Item::Hole(span) => {
-                // The times of the lost records are unknown, so the gap gets the time 0.
+                // Replace the lost records with a gap record. Its timestamp is 0, because their
+                // times are unknown.
                 let gap = gap_line(span, Wall(0), GapReason::Damaged);
                 compactor.add_line(span, gap.trim_end().as_bytes());
             }
@@ -183,9 +185,9 @@ impl<'u> Compactor<'u> {
     /// Tracks whether a target is failing. A failure ends the target's current series of successes,
     /// so that the next success starts a new summary entry.
     ///
-    /// To save space, a single failure has this effect only until `self.singles` of the target's
-    /// series have been ended in the current time window. After that, it takes two consecutive
-    /// failures.
+    /// To save space, isolated failures are ignored once `self.singles` of the target's series have
+    /// been ended in the current time window. From then on, it takes two consecutive failures to
+    /// end a series.
     fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
@@ -199,9 +201,11 @@ impl<'u> Compactor<'u> {
         }
     }
 
-    /// Adds a plain result to its target's current series. Flushes the time window first if the
-    /// result lies outside it, and starts a new series if the current one is full or probing had
-    /// paused.
+    /// Adds an uneventful result (an on-time success at the first attempt, without TLS details) to
+    /// the series of results that will be summarised together for its target.
+    ///
+    /// If the result lies outside the current time window, that window is flushed first. A new
+    /// series is started if the current one is full or probing had paused.
     fn add_plain_result(&mut self, seq: u64, sample: &Sample) {
         let is_in_window =
             sample.at >= self.window.from && sample.at < self.window.from.after(SUMMARY_SPAN_MAX);

@@ -145,7 +145,8 @@ impl Link {
             hash: config.hash,
         };
         inner.offered_counter = revision.counter;
-        // Don't send it again until a rejection, a disconnect or a change makes it due.
+        // Don't send the configuration again until a rejection, a disconnect or a change schedules
+        // a resend.
         inner.offer_at = NEVER;
         let is_leaving = inner.is_leaving;
         drop(inner);

@@ -96,7 +96,8 @@ impl Intake {
         }
     }
 
-    /// Returns the time of the next fsync or disk retry.
+    /// Returns when the next fsync is due, or the next test write to a failed disk if that is
+    /// sooner.
     pub(super) fn next_at(&self) -> Mono {
         self.sync_at.into_iter().chain(self.store.retry_at()).min().unwrap_or(NEVER)
     }
@@ -359,9 +360,9 @@ impl Inner {
         // If the agent's active configuration has changed, resend this manager's configuration in
         // two cases:
         //
-        // - The agent rejected it earlier, and may accept it now.
-        // - Another manager has replaced it. The agent will probably reject it, but the rejection
-        //   reveals the other manager's name.
+        // - The agent rejected this manager's configuration earlier, and may accept it now.
+        // - Another manager has replaced this manager's configuration. The agent will probably
+        //   reject the resent one, but the rejection reveals the other manager's name.
         let may_resend = self.shown.rejected.is_some() || is_replaced;
         if may_resend && self.applied != status.revision {
             self.offer_at = Mono(0); // Due immediately.

@@ -116,7 +116,8 @@ impl Store {
             }
             let is_current = store.is_current();
             lock(&store.link.inner).renews = is_current;
-            // The disk works again. Return an error only to end the session, which then restarts.
+            // The disk works again. Return an error anyway to restart the session, so that the
+            // agent resends the records that were not stored.
             Err(Error::new("restarted after a disk error"))
         });
     }
@@ -254,8 +255,8 @@ impl Store {
     /// every session, because the agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
         if self.retry_at().is_none() {
-            // Write and sync the remaining records. This also reports the failure of an earlier
-            // fsync that is still in progress.
+            // Write and sync the remaining records. If an earlier fsync is still in progress, this
+            // waits for it and returns its error too.
             let stored = self.with_history(|history| history.store().and(history.save_runs()));
             if let Err(error) = stored {
                 self.handle_disk_error(&error);
@@ -267,9 +268,10 @@ impl Store {
     /// Compares the records in the agent's spool with those that the manager has stored. For each
     /// agent run in `new_runs`, tells the agent where to resume sending.
     ///
-    /// `new_runs` holds the runs that the agent has just reported for the first time, and those
-    /// that it has asked about. `continuing` is the agent's current run, unless this is the
-    /// session's first report of it. `is_first` is `true` for the session's first keepalive.
+    /// `new_runs` holds the runs that the agent has just reported for the first time, and those for
+    /// which it has requested a comparison. `continuing` is the agent's current run if the agent
+    /// already reported that run earlier in this session, and `None` otherwise. `is_first` is
+    /// `true` for the session's first keepalive.
     pub fn compare(
         &self,
         status: &Status,

@@ -17,11 +17,11 @@ impl Store {
     /// Marks records as lost if the agent previously reported having them, but has since dropped
     /// them without delivering them.
     ///
-    /// The agent run `continuing` is exempt, because the agent may still use those sequence numbers
-    /// for new records.
+    /// The agent run identified by `continuing` is exempt, because the agent may still use that
+    /// run's sequence numbers for new records.
     ///
-    /// Returns the ranges of records that the agent is believed to have, and the number of them
-    /// that are still to be fetched.
+    /// Returns the ranges of records that the agent is believed to have, and the number of those
+    /// records that are still to be fetched.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -51,7 +51,8 @@ impl Store {
                     Some(held) if stored_last < held_last || continuing == Some(held.epoch) => {
                         held.last = earlier.last;
                     }
-                    // The agent's list is incomplete, so it may still have this run.
+                    // The agent did not list this run, but its list of runs was truncated. It may
+                    // still have the run's records, so don't mark them as lost.
                     None if status.more => unlisted.push(earlier),
                     _ => {
                         history.append_gap(
@@ -130,7 +131,7 @@ fn resume_cursor(
     }
     let seq = history.durable_cursor(epoch, trust)?;
 
-    // The last run in the agent's list is its current one.
+    // Check whether this is the agent's current run, which is the last one in its list.
     if status.epochs.last() == Some(range) {
         let earlier = announced.iter().find(|earlier| earlier.epoch == epoch);
         let announced_last = earlier.map_or(0, |earlier| earlier.last);

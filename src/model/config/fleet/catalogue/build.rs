@@ -60,7 +60,9 @@ impl Catalogue {
             catalogue.apply(entry, at, settings_from);
         }
 
-        // The entries' effective times stay valid until the clock crosses an entry's timestamp.
+        // Record the range of clock readings for which the effective times computed above stay
+        // valid. They must be recomputed when the clock moves past an entry's timestamp in either
+        // direction.
         let clocks = entries.iter().map(|entry| entry.clock);
         catalogue.dated_for = Span {
             from: clocks.clone().filter(|clock| *clock <= now).max().unwrap_or_default(),
@@ -91,7 +93,8 @@ impl Catalogue {
             Change::Merged { earlier, into } => self.merge(*earlier, *into),
             Change::Defaults(settings) => self.defaults.push((from, **settings)),
             Change::Group(name, agents) => {
-                // A group has no agents before its first entry.
+                // Start a new group's history with an empty agent list, which covers the time
+                // before this change.
                 let history = self.groups.entry(name.clone());
                 history.or_insert_with(|| vec![(Wall(0), Vec::new())]).push((from, agents.clone()));
                 self.reuse_name(name, at);
@@ -195,8 +198,8 @@ impl Catalogue {
         let merged_index = self.by_id[&into];
         self.targets[merged_index] = merged;
         self.targets.remove(earlier_index);
-        // Point the earlier target's IDs at the merged target, and adjust the indexes that the
-        // removal shifted.
+        // Make the earlier target's IDs refer to the merged target. Also decrement the indexes of
+        // the targets that came after the removed entry.
         for target_index in self.by_id.values_mut() {
             if *target_index == earlier_index {
                 *target_index = merged_index;
@@ -260,8 +263,8 @@ impl Catalogue {
 
 /// Returns the time at which each entry takes effect, adjusted so that the times never decrease.
 ///
-/// An entry that is dated after `now` is already in effect, because the clock must have been set
-/// back since it was written. Such an entry is given the time of the next entry that isn't in the
+/// If an entry is dated after `now`, the clock must have been set back since it was written, so the
+/// entry is treated as already in effect. It is given the time of the next entry that isn't in the
 /// future, or `now` if there is none.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];

@@ -114,8 +114,8 @@ pub(super) struct Traits {
     /// The target's group, as named in the fleet file at the time. A later rename of the group
     /// doesn't change this field.
     pub group: Option<Name>,
-    /// The agents assigned to this target. If `None`, it uses its group's agents, or all agents if
-    /// the group has none.
+    /// The agents assigned to this target. `None` means the agents of the target's group, or all
+    /// agents if the group lists none.
     pub agents: Option<Vec<Name>>,
     /// The target's own settings that affect how its results are evaluated.
     pub settings: Settings,
@@ -299,8 +299,8 @@ impl Change {
 }
 
 impl TargetState {
-    /// Writes the target's members of a catalogue line, omitting those with default values. The
-    /// name and address must come first, because the fast path in `Entry::parse` relies on that
+    /// Writes the target's JSON fields into a catalogue line, omitting those with default values.
+    /// The name and address must come first, because the fast path in `Entry::parse` relies on that
     /// order.
     fn write(&self, o: &mut Object<'_>) {
         let Traits { group, agents, settings, is_heartbeat, want, check, depends_on, tags, was } =

@@ -7,9 +7,10 @@
 //! 1. The edit gave the target a `was` key, which declares a previous name, and that name belongs
 //!    to the known target.
 //! 2. The known target had the same name before the edit.
-//! 3. The edit replaced the known target with one that has the same address, first agent and check.
-//!    No other target with that address and first agent was added or removed.
-//! 4. The known target was removed earlier, and had the same name, address, group and first agent.
+//! 3. The edit replaced the known target with one that has the same address, check and first
+//!    assigned agent. No other target with that address and agent was added or removed.
+//! 4. The known target was removed earlier, and had the same name, address, group and first
+//!    assigned agent.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -78,8 +79,8 @@ impl Catalogue {
             }
         }
 
-        // Merge two histories only if the later target stays in the fleet and the earlier one
-        // doesn't.
+        // Each pair in `merges` holds the old and the new ID of a renamed target. Merge their
+        // histories only if the fleet still has a target with the new ID, and none with the old ID.
         let Identities { taken, merges, .. } = &mut identities;
         merges.retain(|(earlier, into)| !taken.contains(earlier) && taken.contains(into));
         identities
@@ -120,9 +121,10 @@ impl Catalogue {
         declared
     }
 
-    /// Matches each target in `declared_renames` to the catalogue's target that had its previous
-    /// name. If the target already has a more recent history under its new name, schedules a merge
-    /// of the two histories instead.
+    /// Applies the renames that the fleet file declares: matches each target in `declared_renames`
+    /// to the catalogue entry with the target's previous name. If the target has also been
+    /// monitored under its new name, and that history is the more recent one, schedules a merge of
+    /// the two histories instead.
     fn follow_declarations<'c>(
         &'c self,
         fleet: &Fleet,
@@ -159,9 +161,9 @@ impl Catalogue {
         }
     }
 
-    /// Matches targets that were renamed without a `was` key. A rename is assumed if exactly one
-    /// target disappeared and one appeared with the same address and first agent, and both have the
-    /// same check.
+    /// Matches targets that were renamed without a `was` key. A rename is assumed if, for a given
+    /// address and first assigned agent, exactly one target disappeared and exactly one appeared,
+    /// and both have the same check.
     fn detect_renames<'c>(
         &'c self,
         fleet: &Fleet,

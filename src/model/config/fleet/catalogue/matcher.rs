@@ -117,8 +117,8 @@ struct Slot {
     /// because one of the missing records may have said that the agent started or stopped probing
     /// this target.
     is_doubtful: bool,
-    /// The result of the target lookup for records that are older than every entry in `later`, or
-    /// for all records if `later` is empty.
+    /// The target, if any, that a record with this target name belongs to. This applies to records
+    /// that are older than every entry in `later`, or to all records if `later` is empty.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -146,9 +146,9 @@ pub(crate) struct Matcher {
     latest_slot: usize,
     /// The agent run (`Epoch`) and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// The time of the latest record and the cache entry that it replaced, if that record is a
-    /// `began` record (the start of probing a target). The old entry is still needed to find the
-    /// target of summarised results from before that time.
+    /// Set only if the latest record is a `began` record, which marks the start of probing a
+    /// target. Holds the record's time and the target's previous cache entry. That entry is still
+    /// needed to find the target of summarised results from before that time.
     replaced: Option<(Wall, Slot)>,
     /// Whether the latest record is a summary. A summary covers a period of time, so it can include
     /// results for a target whose `began` record (written when probing starts) comes later in the
@@ -239,8 +239,9 @@ impl Matcher {
             self.replaced.as_ref().filter(|(until, slot)| at < *until && slot.name == *name);
         let slot = replaced.map(|(_, slot)| slot).or_else(|| self.slot(name));
         let mut outcome = slot.map_or(Outcome::Unassigned, |slot| slot.outcome(at));
-        // A summary can include results from before the agent's change of address was recorded, so
-        // fall back to matching by time alone.
+        // If a result from a summary record has no match, ignore the target's address and match by
+        // name and time alone. A summary can include results from before the record in which the
+        // agent reported a new address for the target.
         if self.is_in_summary && slot.is_some() && !matches!(outcome, Outcome::Target(_)) {
             let assignments = self.assignments(name);
             if let Some(assignment) =
@@ -462,8 +463,9 @@ impl<'m> Assignments<'m> {
         if self.matcher.assigned(previous.target).contains(at) {
             return previous.outcome(at);
         }
-        // Use the next assignment only if the agent started probing afresh after the previous one
-        // ended. Otherwise it merely kept probing a target that was no longer assigned to it.
+        // Attribute the record to the next assignment only if the agent started probing after the
+        // previous assignment ended. Otherwise the agent was merely still probing a target that was
+        // no longer assigned to it.
         let is_new_start = probing.since.is_some_and(|since| since >= previous.span.until);
         match next {
             Some(next) if is_new_start => next.outcome(at),

@@ -79,8 +79,8 @@ impl Catalogue {
         let lines = text.lines();
         let mut edits: Vec<Edit> =
             lines.filter_map(|line| parse(line.as_bytes(), |cx| cx.entry()).ok()).collect();
-        // The oldest known state is stamped with time zero. The edits' stamps must strictly
-        // increase, even if the clock was set back between edits.
+        // Build a list of timestamps: zero for the oldest known state of the fleet, then one per
+        // edit. Make them strictly increase, even if the clock was set back between edits.
         let mut stamps = vec![Wall(0)];
         for edit in &edits {
             stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
@@ -142,7 +142,8 @@ struct FleetState<'f> {
 }
 
 impl<'f> FleetState<'f> {
-    /// Creates the state after the last edit, which is the current configuration of `fleet`.
+    /// Creates a `FleetState` from the current configuration in `fleet`, that is, with all edits
+    /// applied.
     fn new(fleet: &'f Fleet) -> FleetState<'f> {
         let mut state = FleetState {
             fleet,
@@ -224,9 +225,11 @@ impl<'f> FleetState<'f> {
         changes
     }
 
-    /// Restores the names that targets had before `edit`, and saves their states after the edit in
-    /// `states_after`, by target index. A target that the edit removed with `remove --with-data` is
-    /// recreated as a placeholder, and its removal is appended to `changes`.
+    /// Undoes the target renames in `edit`. Before a target gets its old name back, its state is
+    /// saved in `states_after`, keyed by target index.
+    ///
+    /// If the edit removed a target with `remove --with-data`, that target is recreated as a
+    /// placeholder, and its removal is appended to `changes`.
     fn undo_renames(
         &mut self,
         edit: &Edit,
@@ -245,8 +248,8 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // If another target has taken over the old name, assume that this edit created it.
-            // Names are unique, so it can't have had that name before the edit.
+            // If another target has the old name after this edit, assume that the edit created that
+            // target. Names are unique, so it can't have had the name before the edit.
             if let Some(successor) = self.holders.remove(was) {
                 states_after
                     .extend(self.targets[successor].1.take().map(|state| (successor, state)));

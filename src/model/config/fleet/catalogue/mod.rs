@@ -1,10 +1,11 @@
-//! The catalogue: what every target was at each time, under an ID that never changes.
+//! The catalogue: the history of every target's configuration, kept under a target ID that never
+//! changes.
 //!
-//! Records and the fleet file know a target only by its name, and a name can move to another device
-//! or customer. Whenever a fleet is loaded, [`identify`] therefore decides which of its targets are
-//! already known, and [`update`] appends an [`entry`] for everything that changed. [`build`] turns
-//! the entries into the tables that this module queries, and [`matcher`] uses those to find the
-//! target of each record.
+//! Records and the fleet file identify a target only by its name, and a name can be reused for
+//! another device or customer. Whenever a fleet is loaded, [`identify`] therefore decides which of
+//! its targets are already known, and [`update`] appends an [`entry`] for everything that changed.
+//! [`build`] turns the entries into the tables that this module queries, and [`matcher`] uses those
+//! tables to find the target of each record.
 //!
 //! The rest of the manager refers to a target by its *label*, a name that is unique within one
 //! catalogue. The label of a target in the fleet is its name. A removed target keeps its last name
@@ -56,11 +57,12 @@ pub struct Catalogue {
     /// When the catalogue began to record which agents probe each target. Earlier entries were
     /// migrated from an older release.
     started: Option<Wall>,
-    /// The range of system times within which the entries' effective times remain valid.
+    /// The range of system clock readings for which this catalogue is valid. Outside this range,
+    /// the time at which each entry takes effect must be recomputed.
     ///
     /// After the clock is set back, an entry can have a timestamp in the future. Such an entry is
-    /// given an earlier effective time. The effective times must therefore be recomputed whenever
-    /// the clock crosses an entry's timestamp.
+    /// treated as having taken effect earlier. These times therefore change whenever the clock
+    /// crosses an entry's timestamp.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
@@ -76,7 +78,7 @@ pub struct Catalogue {
     /// The history of each agent's membership in the fleet. `None` marks a period in which the
     /// agent was not a member.
     agents: BTreeMap<Name, Dated<Option<Membership>>>,
-    /// All maintenance windows, by number.
+    /// All maintenance windows, including deleted ones, keyed by ID.
     windows: BTreeMap<u64, ListedWindow>,
     /// The names of agents, groups and receivers that were removed with `remove --with-data`. Each
     /// maps to the time at which the name was first reused, or to `NEVER`. Data under that name
@@ -306,7 +308,8 @@ impl Catalogue {
         for version in target.versions.iter().filter(|version| version.span.until >= since) {
             spans.extend(self.assigned_in(version, agent));
         }
-        // For a migrated target, extend the first recorded assignments back to time zero.
+        // Older releases didn't record which agents probe each target. If the target dates from
+        // such a release, assume that its first recorded agents had always probed it.
         if self.predates(target.added()) {
             for span in spans.iter_mut().filter(|span| Some(span.from) == self.started) {
                 span.from = Wall(0);
@@ -328,7 +331,9 @@ impl Catalogue {
                 }
                 let Some(span) = span.overlap(name_span) else { continue };
                 for (presence_span, membership) in self.presence(name) {
-                    // An implicitly added built-in agent probes only the targets that name it.
+                    // If the target lists no agents, it is assigned to all agents, except for a
+                    // built-in agent that was added implicitly rather than enabled in the fleet
+                    // file.
                     if agents.is_some() || !membership.is_implied {
                         spans.extend(presence_span.overlap(span));
                     }

@@ -18,9 +18,9 @@ pub(super) struct Version {
     /// serves as the edit's ID.
     pub stamp: Wall,
     pub state: TargetState,
-    /// The group that reports use for this version's results. It differs from the group in `state`
-    /// if that group was later renamed, or if the target had no group at the time and joined one
-    /// later.
+    /// The group under which reports list the results from this version of the target's
+    /// configuration. It differs from the group in `state` if that group was later renamed, or if
+    /// the target had no group at the time and joined one later.
     pub group: Option<Name>,
     pub is_forgotten: bool,
 }
@@ -52,8 +52,8 @@ impl CatalogueTarget {
         &self.versions[next.saturating_sub(1)]
     }
 
-    /// Returns each of the target's configurations, with the period in which
-    /// [`CatalogueTarget::version_at`] returns it. Together, the periods cover all time.
+    /// Returns each of the target's configurations, paired with the period in which it applies
+    /// according to [`CatalogueTarget::version_at`]. Together, the periods cover all time.
     pub(super) fn eras(&self) -> impl Iterator<Item = (Span, &Version)> {
         self.versions.iter().enumerate().map(|(index, version)| {
             let from = if index == 0 { Wall(0) } else { version.span.from };

@@ -77,9 +77,9 @@ impl Catalogue {
     /// Returns the catalogue with `changes` appended as one edit.
     fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
-        // Reset the timestamps of any trailing entries that are older than a preceding entry to
-        // `now`. A host without a real-time clock may have written them before its clock was set,
-        // and the wrong timestamps would cause results to be discarded.
+        // If the last entries have older timestamps than an entry before them, set their timestamps
+        // to `now`. A host without a real-time clock may have written them before its clock was
+        // set, and the wrong timestamps would cause results to be discarded.
         let clocks = entries.iter().map(|entry| entry.clock);
         let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
         for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
@@ -242,8 +242,8 @@ impl Catalogue {
         let mut superseded = HashSet::new();
         let mut entries = Vec::new();
         for entry in self.entries[..old_count].iter().rev() {
-            // Of the old entries about one item, keep only the newest, and only if the item still
-            // exists after it.
+            // Keep only the newest of the old entries about each item (such as a target or an
+            // agent). Drop that entry too if it records the item's removal.
             let is_needed = match subject(&entry.change) {
                 Some((subject, exists)) => superseded.insert(subject) && exists,
                 None => true,

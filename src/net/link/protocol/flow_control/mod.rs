@@ -155,7 +155,8 @@ impl SendWindow {
         true
     }
 
-    /// Handles the answer to a window probe, which proves that all earlier data has arrived.
+    /// Handles the peer's reply to a window probe, a request that is sent when acknowledgements
+    /// stall. The reply proves that all data sent before the request has arrived.
     pub(crate) fn end_probe(&mut self, now: Mono) {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;

@@ -57,8 +57,8 @@ impl ResponseDecoder {
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
             // These bytes don't start a request, but may be a request body sent after `100
-            // Continue`. If an interim (1xx) response has already started, mark it as stale so that
-            // it isn't mistaken for the reply to this body.
+            // Continue`. If an interim (1xx) response has already started to arrive, set `is_stale`
+            // so that this response isn't mistaken for the reply to the body.
             self.is_stale |= self.is_interim();
             return;
         };
@@ -163,7 +163,8 @@ impl ResponseDecoder {
         self.emit(&line, output);
     }
 
-    /// Buffers a byte between chunks, until it is clear whether the line is a valid chunk size.
+    /// Handles a byte that lies between two chunks of the body. Such bytes are buffered until it is
+    /// clear whether they form a valid chunk-size line.
     fn buffer_chunk_size(&mut self, byte: u8, output: &mut Vec<u8>) {
         let is_first = self.line.trim_ascii_start().is_empty();
         self.line.push(byte);
