@@ -456,8 +456,8 @@ fn whole_run(run: Epoch) -> RunPart {
 }
 
 impl KnownManager {
-    /// Splits the records of an agent run into parts, each of which is sent to this manager under
-    /// its own epoch ID. A run has several parts if the agent's host was restored from a snapshot.
+    /// Splits an agent run at each point where its host was restored from a snapshot. A restored
+    /// agent reuses sequence numbers, so it sends each part under a separate epoch ID.
     fn parts(&self, run: RunPart) -> Vec<RunPart> {
         rollbacks::parts(&self.forks, run)
     }

@@ -100,8 +100,8 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
 }
 
 /// Returns the header of the preallocated reserve file at `path`, if the file holds the only copy
-/// of some records. That is the case if its last record is newer than any in the segments of the
-/// same agent run.
+/// of some records. That is the case if it ends with a later record than the regular segment files
+/// do.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;

@@ -238,8 +238,8 @@ impl LiveRow {
         let streak = Streak {
             answered_us: is_success.then_some(result.us),
             packets: None,
-            // Count a series of successful probes as one result, because only the last probe's
-            // latency is known.
+            // Let a series of successes count as only one result towards a state change. Only the
+            // last latency is known, so the others may or may not have been slow.
             count: if is_success { 1 } else { new_results.max(1) },
             since: manager_time(since),
         };

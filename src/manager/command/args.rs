@@ -185,9 +185,8 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         return Ok(path);
     }
 
-    // No fleet file was found. Call `data_dir` only to check for an error. If the user probably
-    // meant to use the installed service, that error suggests `sudo`, which is more helpful than
-    // the one below.
+    // No fleet file was found. If the user probably meant the installed service, `data_dir` fails
+    // with a hint to use `sudo`. Prefer that hint to the general message below.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \

@@ -28,7 +28,7 @@ pub struct Position {
     pub group_rank: usize,
 }
 
-/// A fleet, together with the names and the order in which its targets are displayed.
+/// A fleet, together with the display names and display order of its targets.
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,

@@ -333,9 +333,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// The number of milliseconds to subtract from the previous condition's duration. This is the
-    /// time without measurements, plus the time in maintenance windows that are excluded from the
-    /// uptime calculation.
+    /// The milliseconds that don't count when a message says how long a problem lasted: time
+    /// without measurements, and maintenance that is excluded from uptime.
     pub uncounted_ms: u64,
 }
 

@@ -10,8 +10,9 @@ use crate::model::{Name, Wall};
 pub struct TargetSummary {
     pub target: Name,
     pub count: u64,
-    /// When the first probe started. `to` is when the last one started.
+    /// When the first of the summarised probes started.
     pub from: Wall,
+    /// When the last of the summarised probes started.
     pub to: Wall,
     pub min_us: u64,
     pub mean_us: u64,

@@ -1,4 +1,4 @@
-//! The command lines of `ping` on each operating system.
+//! Builds the arguments for running `ping` on each operating system.
 
 use std::net::IpAddr;
 use std::time::Duration;

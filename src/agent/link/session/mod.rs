@@ -56,7 +56,7 @@ pub(crate) struct SessionState {
     /// carries at most one request.
     pub compare_requests: VecDeque<Cursor>,
     pub flow: SendWindow,
-    /// The text received so far of a configuration that the manager is sending.
+    /// The part of an incoming configuration that has arrived so far.
     offered: String,
     pub ended: bool,
 }

@@ -70,7 +70,7 @@ impl<const N: usize> Curve<N> {
 
     #[cfg(test)]
     /// Signs a digest with a fixed nonce, which is insecure and only for tests. The secret and the
-    /// digest must be less than the order.
+    /// digest must be less than the curve's group order.
     pub fn sign(&self, secret: &[u8], digest: &[u8]) -> Vec<u8> {
         let nonce = vec![3; 8 * N];
         let order = &self.order;

@@ -102,9 +102,9 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // Leave out the name of a target that is selected only through its group. The request
-            // already names the group, and naming the target would make the manager also forget its
-            // data from other groups.
+            // If the user selected a target only through its group, send the group but not the
+            // target's name. The name would also hide the target's results from the time when it
+            // belonged to other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());

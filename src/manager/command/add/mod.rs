@@ -285,8 +285,7 @@ pub struct AddOutcome {
     /// The sites to suggest as values for `--group`. A site is a group that has its own agents. The
     /// list is empty if every added target already belongs to a site.
     sites: Vec<Name>,
-    /// The group to which the new targets were added. It is set only if that group has no agents of
-    /// its own.
+    /// The group of the new targets, if that group has no agents of its own.
     group_without_agent: Option<Name>,
     /// A note for each new target whose name was changed because it contained unsupported letters.
     /// Each note shows the original name and the new one.

@@ -263,9 +263,8 @@ impl Report {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
-            // Count unobserved time as downtime by adding it to the denominator. Per-agent
-            // statistics don't track unobserved time, so make the denominator at least the time for
-            // which the agent was scheduled to probe.
+            // Divide the uptime by all of the time, observed or not. Statistics for a single agent
+            // don't track unobserved time, so use its scheduled probing time instead.
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }

@@ -23,8 +23,7 @@ const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// The period from when the first target became unobserved until all of the targets were
-    /// observed again.
+    /// The period in which at least one of the targets was unobserved.
     pub span: Span,
     pub cause: UnobservedCause,
     pub targets: BTreeSet<&'r str>,

@@ -174,8 +174,8 @@ impl History {
             return indexed.tail(self.agent);
         }
         let order = match run.order {
-            // `order` is the position of this run among all runs of the agent. It is 0 for a new
-            // run, so place that run after all known ones.
+            // An `order` of 0 means that this agent run has no position in the history yet. Place
+            // it after all known runs.
             0 => self.index.next_order().max(self.runs.next_order()),
             order => order,
         };

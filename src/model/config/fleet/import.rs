@@ -56,7 +56,7 @@ pub struct Service {
     pub text: String,
     /// Candidate names for the target, best first. They have not been validated as a [`Name`].
     pub names: Vec<String>,
-    /// Whether the first entry in `names` is a name that the user explicitly gave to this target.
+    /// Whether the first entry in `names` was chosen by the user for this target.
     pub is_named: bool,
     pub group: Option<Name>,
     /// The address and script to probe, or the reason why there is none.
