@@ -136,6 +136,10 @@ fn damage_one(
     if programs == Programs::Stopped {
         work.kill_agent();
     }
+    if !file.exists() {
+        // The agent deletes a segment once the manager has its records, so nothing is left to lose.
+        return Ok(false);
+    }
     apply(file);
     if programs == Programs::Running {
         // Long enough for the agent to notice: it checks its file once a second.
