@@ -81,13 +81,15 @@ fn records_of_a_changed_spool_arrive_or_are_reported_missing() {
         manager.kill();
         let dir = site.path("alpha/spool");
         // Wait for new segments, of which the manager has no records.
-        let newest = segments(&dir).pop().unwrap();
+        // Their names need not sort last, because an earlier change may have renamed a segment.
+        let existing = segments(&dir);
         until("new segments", || {
-            let fresh = segments(&dir).into_iter().filter(|s| *s > newest);
+            let fresh = segments(&dir).into_iter().filter(|segment| !existing.contains(segment));
             (fresh.count() >= 4).then_some(())
         });
         agent.kill();
-        let of_agent = segments(&dir);
+        let mut of_agent = segments(&dir);
+        of_agent.retain(|segment| !existing.contains(segment));
         change(&dir, &of_agent[of_agent.len() - 3], &of_other);
         agent = site.agent_of_room(ROOM, "alpha", &at.to_string()).0;
         manager = site.serve(&[]);
