@@ -15,7 +15,7 @@ while IFS='|' read -r case host verdict what; do
     # shellcheck disable=SC2086
     if said=$(openssl verify -purpose sslserver -auth_level 2 -attime 1798761600 $name -no-CApath -no-CAstore \
         -CAfile "$dir/$case.trusted" -untrusted "$dir/$case.sent" "$dir/$case.sent" 2>&1); then found=trusted; else found=refused; fi
-    # `!` marks a deliberate difference from OpenSSL: see src/net/tls/path_rules/mod.rs.
+    # `!` marks a deliberate difference from OpenSSL: see src/net/tls/path_rules.rs.
     case $verdict in trusted | !invalid) expected=trusted ;; *) expected=refused ;; esac
     [ "$found" = "$expected" ] || {
         wrong=$((wrong + 1))

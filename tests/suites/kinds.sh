@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks ping targets with iputils and BusyBox, and DNS targets with dnsmasq
 # Needs: root namespaces iproute2 nftables iputils-ping busybox dnsmasq-base
-# For: src/net/ping src/net/dns src/probe/ping.rs src/probe/dns src/probe/datagram.rs
+# For: src/net/ping src/net/dns src/probe/ping.rs src/probe/dns.rs src/probe/datagram.rs
 # The optional argument is the directory of the programs.
 set -eu
 

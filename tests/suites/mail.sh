@@ -1,7 +1,7 @@
 #!/bin/sh
 # Sends alerts through Postfix and tinyproxy, and parses each e-mail with Python's email package
 # Needs: root namespaces iproute2 openssl python3 postfix sasl2-bin libsasl2-modules tinyproxy-bin
-# For: src/net/delivery src/net/http/proxy src/model/alert src/manager/alerts
+# For: src/net/delivery src/net/http/proxy.rs src/model/alert src/manager/alerts
 # Everything runs from a temporary directory, in a network namespace that has only a loopback interface.
 set -eu
 

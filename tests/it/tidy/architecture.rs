@@ -277,7 +277,7 @@ fn the_layer_rule_detects_violations() {
         ("src/net/mod.rs", "use super::probe;", false),
         ("src/agent/a.rs", "use crate::manager;", false),
         ("src/agent/a.rs", "use crate::server;", false),
-        ("src/server/mod.rs", "use crate::agent;", false),
+        ("src/server.rs", "use crate::agent;", false),
         ("src/agent/a.rs", "use crate::clock;", false),
         ("src/utilities.rs", "fn f() {}", false),
         ("src/manager/board/mod.rs", "use super::web;", false),

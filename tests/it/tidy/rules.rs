@@ -29,7 +29,7 @@ const RESTRICTED_APIS: [(&str, &[&str], &[&str]); 3] = [
             "to_socket_addrs",
         ],
         // On Linux, a bound socket is the lock of a data directory.
-        &["src/net/", "src/probe/", "src/sys/files/lock/", "src/sys/files/run_as_owner.rs"],
+        &["src/net/", "src/probe/", "src/sys/files/lock.rs", "src/sys/files/run_as_owner.rs"],
     ),
     (
         "files",

@@ -221,5 +221,5 @@ impl Running {
 }
 
 #[cfg(test)]
-#[path = "../../../sim/fakes/receivers.rs"]
+#[path = "../../sim/fakes/receivers.rs"]
 mod simulated;
