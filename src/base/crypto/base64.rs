@@ -88,4 +88,170 @@ fn decode_sextet(letter: u8) -> u8 {
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::super::tests::noise;
+    use super::*;
+
+    fn encoded(bytes: &[u8]) -> String {
+        let mut out = Vec::new();
+        base64_encode(bytes, &mut out);
+        String::from_utf8(out).unwrap()
+    }
+
+    fn decoded(text: &str) -> Option<Vec<u8>> {
+        let mut out = Vec::new();
+        base64_decode(text.as_bytes(), &mut out).then_some(out)
+    }
+
+    /// The alphabet as RFC 4648, table 1, prints it.
+    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+    /// Encodes one bit at a time, with the alphabet as a table.
+    fn by_table(bytes: &[u8]) -> String {
+        let bits: Vec<u8> =
+            (0..bytes.len() * 8).map(|bit| bytes[bit / 8] >> (7 - bit % 8) & 1).collect();
+        let sextet = |six: &[u8]| six.iter().fold(0, |n, bit| n << 1 | bit) << (6 - six.len());
+        let mut text: String =
+            bits.chunks(6).map(|six| char::from(ALPHABET[usize::from(sextet(six))])).collect();
+        while text.len() % 4 != 0 {
+            text.push('=');
+        }
+        text
+    }
+
+    /// RFC 4648, section 10.
+    #[test]
+    fn vectors_of_rfc_4648_match() {
+        for (bytes, text) in [
+            ("", ""),
+            ("f", "Zg=="),
+            ("fo", "Zm8="),
+            ("foo", "Zm9v"),
+            ("foob", "Zm9vYg=="),
+            ("fooba", "Zm9vYmE="),
+            ("foobar", "Zm9vYmFy"),
+        ] {
+            assert_eq!(encoded(bytes.as_bytes()), text);
+            assert_eq!(decoded(text).as_deref(), Some(bytes.as_bytes()), "{text}");
+        }
+    }
+
+    #[test]
+    fn letters_and_their_values_match_the_alphabet() {
+        for byte in 0..=255 {
+            let place = ALPHABET.iter().position(|&letter| letter == byte);
+            assert_eq!(decode_sextet(byte), place.map_or(0, |at| at as u8), "{byte}");
+        }
+        for sextet in 0..64 {
+            assert_eq!(encode_sextet(sextet), ALPHABET[usize::from(sextet)], "{sextet}");
+        }
+    }
+
+    #[test]
+    fn encoded_bytes_decode_to_the_same_bytes() {
+        let all: Vec<u8> = (0..=255).collect();
+        for bytes in (0..=300).map(|len| noise(len, 7)).chain([all]) {
+            let text = encoded(&bytes);
+            assert_eq!(text, by_table(&bytes));
+            assert_eq!(decoded(&text), Some(bytes), "{text}");
+        }
+        for (a, b) in (0..=255).flat_map(|a| [0, 1, 0x55, 0xfe, 0xff].map(|b| (a, b))) {
+            for bytes in [vec![a], vec![b, a], vec![a, b], vec![b, a, b]] {
+                assert_eq!(encoded(&bytes), by_table(&bytes));
+                assert_eq!(decoded(&encoded(&bytes)), Some(bytes));
+            }
+        }
+    }
+
+    #[test]
+    fn invalid_base64_is_rejected() {
+        for text in [
+            // Wrong lengths, missing padding.
+            "Z",
+            "Zg",
+            "Zm8",
+            "Zg=",
+            "Zm9vY",
+            "Zm9vYg",
+            "Zm9vYmE",
+            "Zm9vYg=",
+            // Padding where none belongs, or too much of it.
+            "=",
+            "==",
+            "===",
+            "====",
+            "Z===",
+            "Zg==Zg==",
+            "Zm8=Zm8=",
+            "Z=g=",
+            "=Zg=",
+            "Zm=v",
+            "Zm9v=",
+            "Zm9v==",
+            "Zm9v====",
+            "Zg===",
+            // Bits after the last byte that are not zero.
+            "Zh==",
+            "Zo==",
+            "Z/==",
+            "Zm9=",
+            "Zm+=",
+            "Zm/=",
+            "Zm9vYh==",
+            "Zm9vYmF=",
+            // White space.
+            " Zg==",
+            "Zg== ",
+            "Zg==\n",
+            "Zg\n==",
+            "Z g=",
+            "Zm9v\n",
+            "Zm9\n",
+            "\tm9v",
+            "Zm9v\r\n\r\n",
+            // Characters of the URL-safe alphabet, and of no alphabet.
+            "Zm9-",
+            "Zm9_",
+            "-_-_",
+            "Zm9,",
+            "Zm9.",
+            "Z@==",
+            "Zm9[",
+            "Zm9`",
+            "Zm9{",
+            "Zm9:",
+            "Zm9\0",
+            "Zm\u{e9}",
+            "\u{1f980}",
+        ] {
+            let mut out = b"before".to_vec();
+            assert!(!base64_decode(text.as_bytes(), &mut out), "{text:?}");
+            assert_eq!(out, b"before", "{text:?}");
+        }
+    }
+
+    /// Tries all 256 x 256 pairs of last bytes.
+    #[test]
+    fn only_texts_that_the_encoder_writes_are_accepted() {
+        let mut accepted = 0;
+        for (a, b) in (0..=255).flat_map(|a| (0..=255).map(move |b| (a, b))) {
+            let text = [b'Z', b'g', a, b];
+            let mut out = Vec::new();
+            if base64_decode(&text, &mut out) {
+                assert_eq!(encoded(&out).as_bytes(), text);
+                accepted += 1;
+            }
+        }
+        assert_eq!(accepted, 64 * 64 + 16 + 1);
+    }
+
+    #[test]
+    fn encoding_and_decoding_append_to_the_output() {
+        let mut out = b"> ".to_vec();
+        base64_encode(b"foobar", &mut out);
+        assert_eq!(out, b"> Zm9vYmFy");
+        let mut out = b"> ".to_vec();
+        assert!(base64_decode(b"Zm9vYg==", &mut out));
+        assert_eq!(out, b"> foob");
+    }
+}

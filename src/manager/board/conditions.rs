@@ -307,4 +307,291 @@ fn is_failing(fact: Option<TimedCondition>) -> bool {
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::manager::board::LinkState;
+    use crate::manager::board::tests::{MAJORITY, Play, at, name};
+    use crate::manager::silences::{Cause, Muted};
+    use crate::model::alert::EventKind;
+
+    fn agent() -> Subject {
+        Subject::Agent(name("a"))
+    }
+
+    fn web() -> Subject {
+        Subject::Target(name("web"))
+    }
+
+    fn condition(play: &Play, subject: &Subject, second: u64) -> Option<TimedCondition> {
+        BoardView { board: &play.board, now: at(second) }.fact(subject)
+    }
+
+    /// The text of the event for a change.
+    fn text(play: &Play, subject: &Subject, was: TimedCondition, second: u64) -> String {
+        let now = at(second);
+        let is = BoardView { board: &play.board, now }.fact(subject).unwrap();
+        BoardView { board: &play.board, now }.event(Change::new(subject.clone(), was, is)).text
+    }
+
+    #[test]
+    fn the_condition_of_a_target_is_the_last_one_announced() {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        assert_eq!(condition(&play, &web(), 1), None);
+        for (from, results, expected, since) in [
+            (10, "+ +", Condition::Fine, 10),
+            (30, "x x", Condition::Fine, 10),
+            (50, "x", Condition::Down, 30),
+            (60, "+", Condition::Down, 30),
+            (70, "+", Condition::Fine, 60),
+            (80, "x x x + + x x x + +", Condition::Flapping, 30),
+            (180, "x x", Condition::Flapping, 30),
+            (200, "x", Condition::Down, 180),
+            // Until it is steady, it counts as down.
+            (210, "+ + x x x + +", Condition::Down, 180),
+        ] {
+            play.rows(from, "a", results);
+            let now = from + 5 * results.len() as u64;
+            let got = condition(&play, &web(), now);
+            assert_eq!(got, Some(expected.since(at(since))), "{from} {results}");
+            let failing = BoardView { board: &play.board, now: at(now) }.failing();
+            let listed = failing.contains(&web());
+            assert_eq!(listed, expected != Condition::Fine);
+        }
+        // Without recent results, the condition is not known.
+        play.settle(400);
+        assert_eq!(condition(&play, &web(), 400), None);
+        let gone = condition(&play, &Subject::Target(name("nowhere")), 200);
+        assert_eq!(gone, Some(Condition::Gone.since(at(200))));
+    }
+
+    #[test]
+    fn an_agent_is_away_after_a_failed_attempt_or_one_minute() {
+        let link = |connected, text: &str| LinkState {
+            connected,
+            since: at(10),
+            last_error: text.to_string(),
+            ..LinkState::default()
+        };
+        for (link, second, expected) in [
+            (link(true, ""), 10, Some(Condition::Fine)),
+            (link(false, "refused"), 10, Some(Condition::Away)),
+            // It dials in, and has never connected.
+            (link(false, ""), 69, None),
+            (link(false, ""), 70, Some(Condition::Away)),
+        ] {
+            let mut play = Play::new(&[], &[], MAJORITY);
+            play.board.watch(&[(name("a"), vec![])]);
+            assert_eq!(condition(&play, &agent(), 10), None);
+            play.board.set_link(&name("a"), link, at(10));
+            play.settle(second);
+            let got = condition(&play, &agent(), second);
+            assert_eq!(got, expected.map(|c| c.since(at(10))), "{second}");
+        }
+        let play = Play::new(&["a"], &[], MAJORITY);
+        let gone = condition(&play, &Subject::Agent(name("b")), 9);
+        assert_eq!(gone, Some(Condition::Gone.since(at(9))));
+    }
+
+    #[test]
+    fn an_agent_is_in_trouble_until_all_its_problems_are_solved() {
+        let mut play = Play::new(&["a"], &[], MAJORITY);
+        for (second, spool, rejected, expected, since) in [
+            (10, "", None, Condition::Fine, 0),
+            (20, "disk full", None, Condition::Trouble, 20),
+            (30, "disk full", Some("no"), Condition::Trouble, 20),
+            (40, "", Some("no"), Condition::Trouble, 20),
+            (50, "", None, Condition::Fine, 50),
+        ] {
+            let link = LinkState {
+                connected: true,
+                since: at(0),
+                spool_error: spool.to_string(),
+                rejected: rejected.map(str::to_string),
+                ..LinkState::default()
+            };
+            play.board.set_link(&name("a"), link, at(second));
+            assert_eq!(
+                condition(&play, &agent(), second),
+                Some(expected.since(at(since))),
+                "{second}"
+            );
+            if expected == Condition::Trouble {
+                let event = text(&play, &agent(), Condition::Fine.since(at(0)), second);
+                let cause = match spool {
+                    "" => "rejected its configuration: no",
+                    _ => "cannot store results: disk full",
+                };
+                assert_eq!(event, format!("agent a {cause}"));
+            }
+        }
+        let event = text(&play, &agent(), Condition::Trouble.since(at(20)), 50);
+        assert_eq!(event, "agent a works again after 30s");
+    }
+
+    #[test]
+    fn agent_events_say_which_problem_began_or_ended() {
+        let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
+        play.rows(10, "a", "++ xx xx xx");
+        assert_eq!(condition(&play, &agent(), 40), Some(Condition::UplinkDown.since(at(20))));
+        let event = text(&play, &agent(), Condition::Fine.since(at(0)), 40);
+        assert_eq!(event, "agent a lost its uplink: gateway down");
+        play.rows(50, "a", "++ ++");
+        assert_eq!(condition(&play, &agent(), 60), Some(Condition::Fine.since(at(60))));
+        let event = text(&play, &agent(), Condition::UplinkDown.since(at(20)), 60);
+        assert_eq!(event, "agent a has its uplink again after 40s");
+        // Being away matters more than a lost uplink.
+        play.rows(70, "a", "xx xx xx");
+        play.link("a", 100, false);
+        let event = text(&play, &agent(), Condition::UplinkDown.since(at(90)), 101);
+        assert_eq!(event, "agent a away: closed");
+        play.link("a", 160, true);
+        play.rows(160, "a", "++ ++");
+        let event = text(&play, &agent(), Condition::Away.since(at(100)), 170);
+        assert_eq!(event, "agent a is back after 1m10s: the cause is unknown");
+    }
+
+    #[test]
+    fn after_a_restart_conditions_are_unknown_until_agents_report() {
+        let mut before =
+            Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
+        before.rows(10, "a", "++ x+ x+ x+");
+        let (announced, known) =
+            (before.board.saved_announcements(), before.board.row_states(&name("a")));
+        let db = Subject::Target(name("db"));
+        let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
+        play.board = Board::from_saved(announced);
+        play.show(0);
+        play.link("a", 0, true);
+        for state in &known {
+            play.board.restore_row(&name("a"), state, Wall(0));
+        }
+        assert_eq!(condition(&play, &db, 50), None);
+        // It is not known either whether the uplink is down.
+        assert_eq!(condition(&play, &agent(), 50), None);
+        play.one(60, "a", "gateway", true);
+        assert_eq!(condition(&play, &agent(), 60), Some(Condition::Fine.since(at(0))));
+        play.one(60, "a", "db", false);
+        assert_eq!(condition(&play, &db, 60), Some(Condition::Down.since(at(20))));
+    }
+
+    #[test]
+    fn an_uplink_is_muted_while_all_its_anchors_are() {
+        let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
+        play.rows(10, "a", "++");
+        play.muted = Some(Cause::Maintenance);
+        play.rows(20, "a", "xx xx xx");
+        assert_eq!(condition(&play, &agent(), 41), None);
+        play.muted = None;
+        play.settle(42);
+        assert_eq!(condition(&play, &agent(), 42), Some(Condition::UplinkDown.since(at(20))));
+        // One muted anchor of two is not enough.
+        let mut play =
+            Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway", "db"]);
+        play.rows(10, "a", "++ xx xx xx");
+        let gateway = ["gateway".parse().unwrap()];
+        play.board.settle(at(42), &Muted::always(Some(Cause::Silence), &gateway));
+        assert_eq!(condition(&play, &agent(), 42), Some(Condition::UplinkDown.since(at(20))));
+    }
+
+    #[test]
+    fn an_up_event_counts_agents_that_get_slow_answers() {
+        let mut play = Play::new(&["a", "b"], &["web"], MAJORITY);
+        play.fleet.targets[0].settings.slow = Some(Duration::from_micros(10));
+        play.show(0);
+        for agent in ["a", "b"] {
+            play.rows(10, agent, "+ x x x + +");
+        }
+        let is = BoardView { board: &play.board, now: at(61) }.fact(&web()).unwrap();
+        assert_eq!(is.condition, Condition::Slow);
+        // A receiver that gets no slow events gets this one.
+        let is = Condition::Fine.since(is.since);
+        let event = BoardView { board: &play.board, now: at(61) }.event(Change::new(
+            web(),
+            Condition::Down.since(at(20)),
+            is,
+        ));
+        assert_eq!(event.text, "web up from all 2 agents after 30s");
+    }
+
+    #[test]
+    fn a_removed_target_or_agent_is_reported_as_removed() {
+        let play = Play::new(&["a"], &["web"], MAJORITY);
+        for subject in [web(), agent(), Subject::Target(name("nowhere"))] {
+            let is = Condition::Gone.since(at(90));
+            let event = BoardView { board: &play.board, now: at(90) }.event(Change::new(
+                subject.clone(),
+                Condition::Down.since(at(30)),
+                is,
+            ));
+            let name = subject.name();
+            assert_eq!(event.text, format!("{name} was removed from the fleet"));
+            assert_eq!(
+                (event.is.condition, event.was.condition),
+                (Condition::Gone, Condition::Down)
+            );
+            assert_eq!(event.lasted().map(|d| d.as_secs()), Some(60));
+        }
+    }
+
+    #[test]
+    fn an_event_lists_what_each_agent_sees() {
+        let mut play = Play::new(&["a", "b", "c"], &["web"], "2");
+        for agent in ["a", "b", "c"] {
+            play.rows(10, agent, "+");
+        }
+        play.rows(20, "a", "x x x");
+        play.rows(21, "b", "x x x");
+        play.rows(40, "c", "+");
+        let is = BoardView { board: &play.board, now: at(42) }.fact(&web()).unwrap();
+        let event = BoardView { board: &play.board, now: at(42) }.event(Change::new(
+            web(),
+            Condition::Fine.since(at(10)),
+            is,
+        ));
+        assert_eq!(event.text, "web down from a, b (2 of 3): connect: timed out");
+        assert_eq!(
+            (event.on, event.is.condition, event.was.condition),
+            (EventKind::Down, Condition::Down, Condition::Fine)
+        );
+        assert_eq!(event.why.map(|why| why.as_str()), Some("timeout"));
+        assert_eq!((event.is.since, event.lasted()), (at(21), None));
+        assert_eq!(event.address.unwrap().to_string(), "10.0.0.7:1");
+        let agents: Vec<_> = event
+            .agents
+            .iter()
+            .map(|v| (v.name.as_str(), v.state.as_str(), v.why.is_some()))
+            .collect();
+        assert_eq!(agents, [("a", "down", true), ("b", "down", true), ("c", "up", false)]);
+        // A reminder has no duration: the outage is not over.
+        let event = BoardView { board: &play.board, now: at(42) }.event(Change::new(
+            web(),
+            Condition::Down.since(at(21)),
+            is,
+        ));
+        assert_eq!((event.was.condition, event.lasted()), (Condition::Down, None));
+        play.rows(50, "a", "+ +");
+        let is = BoardView { board: &play.board, now: at(62) }.fact(&web()).unwrap();
+        let event = BoardView { board: &play.board, now: at(62) }.event(Change::new(
+            web(),
+            Condition::Down.since(at(21)),
+            is,
+        ));
+        assert_eq!(event.text, "web up from a, c (2 of 3) after 29s");
+        assert_eq!(event.lasted().map(|d| d.as_secs()), Some(29));
+        assert_eq!(event.why, None);
+    }
+
+    #[test]
+    fn an_event_leaves_out_agents_without_a_result() {
+        let mut play = Play::new(&["a", "b", "c"], &["web"], "2");
+        play.rows(20, "a", "x x x");
+        play.rows(21, "b", "x x x");
+        let (look, is) =
+            (BoardView { board: &play.board, now: at(42) }, Condition::Down.since(at(21)));
+        let event = look.event(Change::new(web(), Condition::Fine.since(at(10)), is));
+        let agents: Vec<&str> = event.agents.iter().map(|view| view.name.as_str()).collect();
+        assert_eq!(agents, ["a", "b"]);
+    }
+}

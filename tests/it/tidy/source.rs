@@ -84,8 +84,9 @@ impl Source {
 fn tests_at(code: &str) -> usize {
     let is_tests = |(_, after): &(usize, &str)| {
         let (when, item) = after.split_once(")]").unwrap_or_default();
+        let first_line = item.trim_start().lines().next().unwrap_or_default();
         ["test", "all(test, unix)"].contains(&when)
-            && item.trim_start().trim_start_matches("pub ").starts_with("mod ")
+            && (first_line.starts_with("mod ") || first_line.contains(" mod "))
     };
     let marks = code.match_indices("#[cfg(").map(|(at, mark)| (at, &code[at + mark.len()..]));
     marks.into_iter().find(is_tests).map_or(code.len(), |(at, _)| at)
