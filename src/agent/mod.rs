@@ -263,7 +263,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
         keys: options.keys,
         name: options.name,
         instance: Id(clock::random()),
-        notifier: Arc::clone(&recorder.spool.bell),
+        notifier: Arc::clone(&recorder.spool.notifier),
         recorder,
         prober,
         config: Mutex::new(config),

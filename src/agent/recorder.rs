@@ -239,7 +239,7 @@ impl Recorder {
     }
 
     /// Writes a clock record, which relates the wall clock to the host's uptime, even if the clock
-    /// has not been changed. Each epoch (run of the agent) needs one at its start.
+    /// has not been changed. Each epoch needs one at its start.
     pub fn record_clock(&self, wall: Wall, mono: Mono) {
         let mut table = lock(&self.table);
         table.wall_offset = None;

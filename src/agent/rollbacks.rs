@@ -1,10 +1,9 @@
 //! Detects and handles an agent being restored from a VM snapshot while it is running.
 //!
 //! When a virtual machine is restored together with its memory, the agent carries on in the same
-//! epoch (one run of the agent). It then reuses sequence numbers under which a manager already has
-//! different records. The agent detects this by comparing checksums, and [`ForkSearch`] finds the
-//! last record that both sides share. All later records are sent to that manager under a new epoch,
-//! called a [`Fork`].
+//! epoch. It then reuses sequence numbers under which a manager already has different records. The
+//! agent detects this by comparing checksums, and [`ForkSearch`] finds the last record that both
+//! sides share. All later records are sent to that manager under a new epoch, called a [`Fork`].
 //!
 //! A fork only changes the epoch under which one manager receives the records. Their sequence
 //! numbers, contents and files stay the same. A manager that falsely reports a mismatch therefore

@@ -80,7 +80,7 @@ pub struct Exports {
     running: Mutex<BTreeMap<Name, Arc<Export>>>,
     /// Each export's condition, and the reason if the export is disabled. This lock is separate
     /// from `running`, and is never held during disk I/O.
-    facts: Mutex<BTreeMap<Subject, (Option<TimedCondition>, String)>>,
+    conditions: Mutex<BTreeMap<Subject, (Option<TimedCondition>, String)>>,
 }
 
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl Exports {
     /// A changed export resumes from its saved progress. The progress of a removed export is
     /// deleted.
     pub fn set_rules(&self, manager: &Arc<Shared>, rules: &[ExportRule]) -> Result<Vec<String>> {
-        self.update_facts(rules, manager.now());
+        self.update_conditions(rules, manager.now());
         let mut exports = lock(&self.running);
         exports.retain(|_, export| {
             let is_unchanged = rules.contains(&export.rule);
@@ -126,26 +126,26 @@ impl Exports {
 
     /// Records whether each export in `rules` is enabled or disabled, for use in alerts. A
     /// condition that hasn't changed keeps its start time.
-    fn update_facts(&self, rules: &[ExportRule], now: Wall) {
-        let mut facts = lock(&self.facts);
-        let previous = std::mem::take(&mut *facts);
+    fn update_conditions(&self, rules: &[ExportRule], now: Wall) {
+        let mut conditions = lock(&self.conditions);
+        let previous = std::mem::take(&mut *conditions);
         for rule in rules {
             let (condition, problem) = match rule.check_environment(&environment::variable) {
                 Ok(()) => (Condition::Fine, String::new()),
                 Err(problem) => (Condition::Trouble, problem),
             };
             let subject = Subject::Export(rule.name.clone());
-            let previous_fact = previous.get(&subject).and_then(|(fact, _)| *fact);
-            let unchanged = previous_fact.filter(|fact| fact.condition == condition);
-            facts.insert(subject, (unchanged.or(Some(condition.since(now))), problem));
+            let before = previous.get(&subject).and_then(|(timed, _)| *timed);
+            let unchanged = before.filter(|timed| timed.condition == condition);
+            conditions.insert(subject, (unchanged.or(Some(condition.since(now))), problem));
         }
     }
 
     /// Returns the status of each export, for use in alerts. Each status is a pair of the export's
     /// condition (`Fine` if it is enabled, `Trouble` if not) and the reason why it is disabled. The
     /// reason is empty for an enabled export.
-    pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
-        lock(&self.facts).clone()
+    pub(crate) fn conditions(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
+        lock(&self.conditions).clone()
     }
 
     /// Returns a snapshot of all exports, sorted by name.

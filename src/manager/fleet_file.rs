@@ -1,8 +1,7 @@
 //! Reads, validates and updates the fleet file, and checks the key files that it refers to.
 //!
 //! The data directory holds a copy of the last fleet file that was applied, so that a manager can
-//! still start if the file has become invalid. It also holds the catalogue, which is the history of
-//! all changes to the fleet.
+//! still start if the file has become invalid. It also holds the catalogue.
 
 use std::path::{Path, PathBuf, absolute};
 use std::slice::from_mut;
@@ -78,7 +77,7 @@ fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
 /// The path suffix of the directory that holds the installed service's fleet file.
 const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
-/// The file in the data directory that holds the catalogue (the history of changes to the fleet).
+/// The file in the data directory that holds the catalogue.
 const CATALOGUE_FILE: &str = "fleet.catalogue";
 /// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
 /// about four million changes.
@@ -190,7 +189,7 @@ pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet>
     Ok(fleet)
 }
 
-/// How the catalogue (the history of changes to the fleet) was obtained.
+/// How the catalogue was obtained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CatalogueSource {
     /// The catalogue was read from its file, which is intact.
@@ -201,8 +200,8 @@ pub enum CatalogueSource {
     Created,
 }
 
-/// Loads the catalogue (the history of changes to the fleet) from the data directory into `fleet`,
-/// without writing anything. It doesn't include edits that no manager has loaded yet.
+/// Loads the catalogue from the data directory into `fleet`, without writing anything. It doesn't
+/// include edits that no manager has loaded yet.
 ///
 /// # Errors
 ///
@@ -245,7 +244,7 @@ fn has_been_used(data: &Path) -> bool {
     has_records || traces.iter().any(|path| files::exists(path))
 }
 
-/// Atomically saves the catalogue, which is the history of changes to the fleet.
+/// Atomically saves the catalogue.
 pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
     files::replace(&data.join(CATALOGUE_FILE), catalogue.to_text().as_bytes())
 }

@@ -132,12 +132,12 @@ impl Operator {
                 self.targets[t].was_withdrawn |= a > 0;
             }
             3 => _ = self.exceptions.maintenance.pop(),
-            _ => self.plan_maintenance(dice, now, t),
+            _ => self.schedule_maintenance(dice, now, t),
         }
     }
 
     /// Adds a single window that is still to come, or a daily one that has begun already.
-    fn plan_maintenance(&mut self, dice: &mut SeededRng, now: Wall, t: usize) {
+    fn schedule_maintenance(&mut self, dice: &mut SeededRng, now: Wall, t: usize) {
         let minute = |no: u64| Wall((now.0 / 60_000 - 5 + no) * 60_000);
         let is_daily = dice.once_in(2);
         let span =

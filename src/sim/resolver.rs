@@ -86,8 +86,8 @@ impl World {
     fn once(&mut self) -> Result<(), FailureKind> {
         let asked = self.now;
         if !self.entry.has_recent_addrs(self.now) {
-            let patience = if self.entry.has_addrs() { TIMEOUT / 2 } else { TIMEOUT };
-            self.wait(self.now, self.now.after(patience));
+            let timeout = if self.entry.has_addrs() { TIMEOUT / 2 } else { TIMEOUT };
+            self.wait(self.now, self.now.after(timeout));
         } else if self.entry.needs_refresh(self.now) {
             self.look_up();
         }

@@ -46,8 +46,8 @@ pub(crate) struct SessionState {
     pub outbox: VecDeque<Message>,
     /// Whether the manager has reported which records it has.
     pub resumed: bool,
-    /// The last sequence number sent in each epoch (agent run). An epoch is added only once the
-    /// agent knows which of that epoch's records the manager already has.
+    /// The last sequence number sent in each epoch. An epoch is added only once the agent knows
+    /// which of that epoch's records the manager already has.
     pub sent: HashMap<Epoch, u64>,
     /// The searches in progress, one per agent run. Each looks for the point at which the agent's
     /// records diverge from the manager's copy.
@@ -166,8 +166,7 @@ impl Session {
         }
     }
 
-    /// Handles the manager's report of which records it already has. There is one cursor per epoch
-    /// (agent run).
+    /// Handles the manager's report of which records it already has. There is one cursor per epoch.
     ///
     /// A cursor is ignored if its epoch is unknown, or if the agent has already determined where to
     /// resume sending that epoch.
@@ -294,8 +293,7 @@ impl Session {
         status.more |= status.epochs.len() < listed;
     }
 
-    /// Returns the epoch (the ID of the agent's run) with which new records are labelled when they
-    /// are sent to this manager.
+    /// Returns the epoch with which new records are labelled when they are sent to this manager.
     pub(crate) fn epoch(&self) -> Epoch {
         let current = self.agent.parts(self.serial).pop();
         current.map_or(self.agent.recorder.spool.epoch, |part| part.range.epoch)

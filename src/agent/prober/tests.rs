@@ -44,7 +44,7 @@ fn every(name: &str, interval: Duration) -> Target {
 fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     let dir = tempfile::tempdir().unwrap();
     let recorder = recorder(dir.path());
-    let bell = &recorder.spool.bell;
+    let notifier = &recorder.spool.notifier;
     let resolver = Resolver::with(|_| Err(io::Error::other("no such host")));
     let same = Arc::clone(&recorder);
     let prober = Prober::start(resolver, AddressFilter::default(), same).unwrap();
@@ -58,14 +58,14 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     }
     prober.replace_targets(vec![seldom, every("often", Duration::from_millis(100))], false);
     loop {
-        let heard = bell.generation();
+        let heard = notifier.generation();
         let states = recorder.states(&recorder.targets(), u64::MAX).1;
         // It is probed again, although the other workers sleep.
         if states.iter().any(|s| s.target.as_str() == "often") && prober.load().late.count() > 3 {
             break;
         }
         assert!(clock::mono() < deadline);
-        bell.wait(heard, deadline);
+        notifier.wait(heard, deadline);
     }
     prober.replace_targets(Vec::new(), false);
 }

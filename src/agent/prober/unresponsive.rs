@@ -170,7 +170,7 @@ impl Prober {
             pool.notified_path = pool.path.summary();
             // Wake the sender threads, so that they can test their connections to the managers or
             // report the network's new state.
-            self.recorder.spool.bell.notify();
+            self.recorder.spool.notifier.notify();
         }
         let has_unsaved = pool.path.held_changes != pool.saved_changes;
         if has_unsaved || pool.path.next_at().is_some_and(|due| due < pool.path_wakes_at) {

@@ -77,7 +77,7 @@ pub struct Spool {
     room: Mutex<SpaceLimits>,
     /// Wakes the threads that send to managers, when there are new records or other messages to
     /// send.
-    pub bell: Arc<Notifier>,
+    pub notifier: Arc<Notifier>,
     /// The data directory.
     pub data: PathBuf,
     /// The ID of the current run of the agent.
@@ -137,7 +137,7 @@ impl Spool {
             appender: Mutex::new(appender),
             runs: Mutex::new(runs),
             room: Mutex::new(limits),
-            bell: Arc::default(),
+            notifier: Arc::default(),
             data: data.to_path_buf(),
             epoch: header.epoch,
             order: header.order,
@@ -221,8 +221,8 @@ impl Spool {
         }
         if follower.next <= durable {
             // The next record was synced to disk, but its segment file is gone. If other segments
-            // from the same epoch (one run of the agent) remain, assume that another program
-            // removed the file. Otherwise, assume that the agent itself deleted the whole epoch.
+            // from the same epoch remain, assume that another program removed the file. Otherwise,
+            // assume that the agent itself deleted the whole epoch.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
             let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
@@ -325,7 +325,7 @@ impl Spool {
         index.grow(&appender.taken, written.bytes);
         drop(index);
         lock(&self.queue).written = appender.taken.last;
-        self.bell.notify();
+        self.notifier.notify();
         Ok(())
     }
 
@@ -386,7 +386,7 @@ impl Spool {
         queue.drop_through(last);
         if queue.disk_error.take().is_some() {
             log::line("spool: writing again");
-            self.bell.notify();
+            self.notifier.notify();
         }
         drop(queue);
         self.wake_writer.notify_one();
@@ -434,7 +434,7 @@ impl Spool {
         }
         queue.disk_error = Some(error.to_string());
         drop(queue);
-        self.bell.notify();
+        self.notifier.notify();
         if error.is_disk_full() {
             self.handle_full_disk(&appender.durable);
         }

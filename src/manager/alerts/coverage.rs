@@ -210,7 +210,7 @@ impl AgentReview {
     ///
     /// Returns `None` if there is an open incident but nothing to announce, because all affected
     /// targets are muted and no incident has just opened or ended.
-    pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
+    pub fn condition(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();
             return Some(Condition::Fine.since(ended_at.unwrap_or(observer.now)));

@@ -93,7 +93,7 @@ struct LiveAgent {
     matcher: Matcher,
     /// Routes each of the agent's records to the targets that it concerns.
     records: RecordRouter,
-    /// The epoch (agent run) and sequence number of the most recently received record.
+    /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
     /// The epoch and sequence number of the last record in the agent's backlog, or `None` once that
     /// record has arrived.

@@ -75,9 +75,8 @@ impl LiveAgent {
         let Some((epoch, seq)) = link.backlog_end else { return true };
         match self.newest {
             Some((current, newest)) if current == epoch => newest >= seq,
-            // The epoch (the ID of the agent's run) can differ after its host is restored from a
-            // snapshot. Sequence numbers from different epochs can't be compared, so fall back to a
-            // timeout.
+            // The epoch can differ after its host is restored from a snapshot. Sequence numbers
+            // from different epochs can't be compared, so fall back to a timeout.
             _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
         }
     }

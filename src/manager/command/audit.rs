@@ -69,7 +69,7 @@ pub struct AgentAudit {
     pub epochs: Vec<EpochAudit>,
 }
 
-/// The record counts for one epoch, which lasts from an agent's start to its exit.
+/// The record counts for one epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochAudit {
     pub epoch: Epoch,
@@ -159,8 +159,8 @@ fn audit_agent(
     Ok(())
 }
 
-/// Scans every epoch (agent run) in a history directory. Starts over if the retention policy
-/// deletes a file during the scan.
+/// Scans every epoch in a history directory. Starts over if the retention policy deletes a file
+/// during the scan.
 fn scan_history(dir: &Path) -> Result<Vec<EpochScan>> {
     loop {
         let mut scans = Vec::new();
@@ -173,7 +173,7 @@ fn scan_history(dir: &Path) -> Result<Vec<EpochScan>> {
     }
 }
 
-/// A summary of the history files of one epoch (one run of an agent).
+/// A summary of the history files of one epoch.
 #[derive(Debug, Default)]
 struct EpochScan {
     epoch: Epoch,
@@ -208,11 +208,11 @@ impl EpochScan {
         Ok(scan)
     }
 
-    /// Audits the stored records of one epoch (a run of the agent process).
+    /// Audits the stored records of one epoch.
     ///
     /// The records are checked against the epoch's entry in the run log (`run`) and the last
     /// sequence number that the agent has reported (`announced_last`). `is_run_log_intact` is
-    /// `false` if the run log, which lists the agent's epochs, is missing or damaged.
+    /// `false` if the run log is missing or damaged.
     fn compare(&self, run: &KnownRun, is_run_log_intact: bool, announced_last: u64) -> EpochAudit {
         // If the file that lists the agent's runs is missing, assume that any records before the
         // oldest segment file were deleted by the retention policy rather than lost.
@@ -244,7 +244,7 @@ impl EpochScan {
 }
 
 /// A column of the audit's output: its JSON key, and a function that returns the column's value for
-/// one epoch (one run of an agent).
+/// one epoch.
 type Count = (&'static str, fn(&EpochAudit) -> u64);
 const COUNTS: [Count; 7] = [
     ("runs", |_| 1),

@@ -152,11 +152,11 @@ impl FleetTimelines {
 
     /// Returns the periods in which an agent's uplink was down, according to the targets that were
     /// configured to test it at the time.
-    fn uplink_outages(&self, plan: &FleetLayout, agent: AgentNo) -> Vec<Suppression> {
+    fn uplink_outages(&self, layout: &FleetLayout, agent: AgentNo) -> Vec<Suppression> {
         let mut outages = Vec::new();
-        for (era, anchors) in &plan.anchors_over_time[agent] {
+        for (era, anchors) in &layout.anchors_over_time[agent] {
             let rows: Vec<&Timeline> = anchors.iter().map(|row| &self.measured[*row]).collect();
-            let rules = anchors.iter().map(|row| &plan.targets[plan.target_of(*row)].rules);
+            let rules = anchors.iter().map(|row| &layout.targets[layout.target_of(*row)].rules);
             let down = suppressions(&uplink_timeline(&rows), |at| {
                 rules.clone().map(|rules| rules.at(at).interval).max().unwrap_or_default()
             });

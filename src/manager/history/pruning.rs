@@ -1,5 +1,4 @@
-//! Prunes the catalogue, which is the history of the fleet's configuration. An entry is dropped
-//! once no record or daily statistic refers to it.
+//! Prunes the catalogue. An entry is dropped once no record or daily statistic refers to it.
 
 use std::path::Path;
 use std::sync::Arc;

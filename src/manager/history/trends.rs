@@ -37,7 +37,7 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
 /// time window that extends this far into the future, so that it covers new records until the next
 /// reload.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
-/// The maximum number of records read from one agent run (epoch) in one poll.
+/// The maximum number of records read from one epoch in one poll.
 const RECORDS_PER_EPOCH: usize = 2_000;
 /// The maximum number of records read from all histories in one poll.
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;

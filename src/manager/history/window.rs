@@ -95,13 +95,13 @@ pub struct HistoryWindow<C> {
     /// For each former agent name, the periods in which it was in use. The results from these
     /// periods are listed under the agent's new name.
     renamed_agents: HashMap<Name, Vec<Span>>,
-    /// All agent-target pairs, sorted. `plan` and `timelines` refer to a pair by its index in this
+    /// All agent-target pairs, sorted. `layout` and `timelines` refer to a pair by its index in this
     /// list.
     rows: Vec<RowName>,
     /// The number of agent-target pairs that `replays` held when `rows` was last rebuilt. Pairs are
     /// never removed, so comparing counts is enough to detect new ones.
     listed_row_count: Option<usize>,
-    plan: FleetLayout,
+    layout: FleetLayout,
     timelines: FleetTimelines,
     /// Saved daily statistics, which cover the period whose records have been deleted.
     pub saved: DailyStats,
@@ -206,13 +206,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
                 self.timelines.set_row(
-                    &self.plan,
+                    &self.layout,
                     row,
                     self.measured(&target, &agent, measured_at),
                 );
             }
         }
-        self.timelines.update(&self.plan, now);
+        self.timelines.update(&self.layout, now);
     }
 
     /// Returns the agent-target pairs that have changed since the last call, and clears their dirty
@@ -257,8 +257,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.rows.dedup();
         self.rows.shrink_to_fit();
         let rows = self.rows.iter().map(|row| (&row.target, &row.agent));
-        self.plan = FleetLayout::new(&self.fleet, catalogue, self.scope.read, rows);
-        self.timelines = FleetTimelines::new(&self.plan);
+        self.layout = FleetLayout::new(&self.fleet, catalogue, self.scope.read, rows);
+        self.timelines = FleetTimelines::new(&self.layout);
     }
 
     /// Returns the periods in which `target` was assigned to `agent`.
@@ -335,13 +335,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     fn row_no(&self, target: &Name, agent: &Name) -> Option<RowNo> {
-        let mut rows = self.plan.rows_of(self.plan.target_index(target)?);
+        let mut rows = self.layout.rows_of(self.layout.target_index(target)?);
         rows.find(|row| self.rows[*row].agent == *agent)
     }
 
     /// Returns the agents that have probed the target or are configured to.
     pub fn agents_of(&self, target: &Name) -> impl Iterator<Item = &Name> {
-        let rows = self.plan.target_index(target).map(|no| self.plan.rows_of(no));
+        let rows = self.layout.target_index(target).map(|no| self.layout.rows_of(no));
         rows.into_iter().flatten().map(|row| &self.rows[row].agent)
     }
 
@@ -360,7 +360,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ) -> Cow<'_, [StateChange]> {
         let timeline = match agent {
             Some(agent) => self.row_no(target, agent).map(|row| self.timelines.row(row)),
-            None => self.plan.target_index(target).map(|index| self.timelines.target(index)),
+            None => self.layout.target_index(target).map(|index| self.timelines.target(index)),
         };
         let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
 
@@ -636,10 +636,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .map(AgentNo);
         let agent_no = fleet_index.or_else(|| {
             let row = self.rows.iter().position(|row| row.agent == *agent)?;
-            Some(self.plan.agents[row])
+            Some(self.layout.agents[row])
         });
         if let Some(agent_no) = agent_no {
-            self.timelines.add_anchors(&self.plan, agent_no, &mut context);
+            self.timelines.add_anchors(&self.layout, agent_no, &mut context);
         }
         if context.connected_at.is_some() {
             return context;

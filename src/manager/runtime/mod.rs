@@ -49,7 +49,7 @@ struct FleetFile {
     /// The contents of the loaded fleet file, held until a copy has been saved for the manager's
     /// next start. `None` after that.
     unsaved: Option<Vec<u8>>,
-    /// The catalogue (the history of fleet changes) as it was last saved to the data directory.
+    /// The catalogue as it was last saved to the data directory.
     saved_catalogue: Option<Arc<Catalogue>>,
 }
 
@@ -155,8 +155,8 @@ impl Core {
         Ok(())
     }
 
-    /// Loads the catalogue (the history of fleet changes) from the data directory and attaches it
-    /// to `fleet`. This is only needed the first time the fleet file is loaded.
+    /// Loads the catalogue from the data directory and attaches it to `fleet`. This is only needed
+    /// the first time the fleet file is loaded.
     fn load_catalogue(&self, fleet: &mut Fleet, file: &mut FleetFile) -> Result<()> {
         match fleet_file::attach_catalogue(fleet, self.data(), self.now())? {
             CatalogueSource::File => file.saved_catalogue = Some(Arc::clone(&fleet.catalogue)),
@@ -185,9 +185,8 @@ impl Core {
     /// already saved. Does nothing if no fleet file has been loaded.
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // Save the catalogue, which records changes to the fleet, before overwriting the saved copy
-        // of the fleet file. After an upgrade from a release without a catalogue, the old copy is
-        // needed to create the catalogue.
+        // Save the catalogue before overwriting the saved copy of the fleet file. After an upgrade
+        // from a release without a catalogue, the old copy is needed to create the catalogue.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;
@@ -308,7 +307,7 @@ impl Core {
         let fleet = self.fleet();
         let silences = self.silences();
         let mut receivers = self.receivers.facts();
-        receivers.extend(self.exports.facts());
+        receivers.extend(self.exports.conditions());
 
         let mut board = self.board();
         board.receivers = receivers;

@@ -89,8 +89,7 @@ pub struct AgentState {
     pub id: Option<Id>,
     pub saved: Wall,
     pub clock_offset_ms: Option<i64>,
-    /// The ranges of records that the agent had stored as of its last report, oldest epoch (agent
-    /// run) first.
+    /// The ranges of records that the agent had stored as of its last report, oldest epoch first.
     pub announced_epochs: Vec<EpochRange>,
     pub states: Vec<RowState>,
     /// The history of how the agent's clock was set, oldest first. Each entry applies to a range of

@@ -1,5 +1,4 @@
-//! One agent's history: its record lines, stored unchanged in segment files and grouped by epoch
-//! (run of the agent).
+//! One agent's history: its record lines, stored unchanged in segment files and grouped by epoch.
 //!
 //! After a reconnect, the agent resumes from the last sequence number stored for each epoch. If a
 //! crash loses an acknowledgement, the only effect is that some records arrive twice, and the
@@ -51,7 +50,7 @@ pub struct History {
     /// The size in bytes at which a segment file is closed.
     pub segment_bytes: u64,
     runs: Runs,
-    /// The open appender for the agent run (epoch) whose records were written most recently.
+    /// The open appender for the epoch whose records were written most recently.
     writer: Option<Appender>,
     /// Whether `writer` has received any records from the agent. Markers for lost records don't
     /// count, because the manager writes those itself.
@@ -153,7 +152,7 @@ impl History {
         })
     }
 
-    /// Returns the sequence number of the last record accepted for `epoch` (one run of the agent),
+    /// Returns the sequence number of the last record accepted for `epoch`,
     /// or 0 if there is none.
     pub fn cursor(&self, epoch: Epoch) -> u64 {
         match &self.writer {

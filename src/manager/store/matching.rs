@@ -1,5 +1,4 @@
-//! Matches an agent's stored records to the targets in the catalogue (the history of the fleet's
-//! configuration).
+//! Matches an agent's stored records to the targets in the catalogue.
 
 use std::collections::HashMap;
 use std::ops::Deref;
@@ -42,7 +41,7 @@ impl HistoryMatcher {
     }
 
     /// Updates the matcher, which determines the target that each record belongs to, if the
-    /// catalogue (the log of fleet changes) or the agent's name has changed.
+    /// catalogue or the agent's name has changed.
     pub fn update(&mut self, agent: &Name, catalogue: &Arc<Catalogue>) {
         if !self.matcher.is_for(agent, catalogue) {
             self.matcher.set_catalogue(catalogue, agent_names(&self.dir, agent, catalogue));

@@ -169,8 +169,8 @@ fn lines_within(
     period: Span,
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    // Sort the epochs (runs of the agent) by start time. Their numbers reflect the order in which
-    // they reached the manager, which may differ from the order in which they ran.
+    // Sort the epochs by start time. Their numbers reflect the order in which they reached the
+    // manager, which may differ from the order in which they ran.
     let mut dated = Vec::new();
     let mut start = None;
     for segments in epochs(dir)? {
@@ -209,8 +209,8 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     segments.len() - later.count().saturating_sub(1)
 }
 
-/// Returns, for each epoch (agent run), the index of the first segment that may contain records
-/// from time `since` or later.
+/// Returns, for each epoch, the index of the first segment that may contain records from time
+/// `since` or later.
 ///
 /// A segment is assumed to end when the next one starts. If the next one has an earlier start time,
 /// the clock was set back and the segment's end is unknown, so it may contain such records.

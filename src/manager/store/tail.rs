@@ -181,8 +181,8 @@ impl Tail {
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
 
-    /// Passes the records of one agent run (epoch) to `each`, continuing from where the last call
-    /// left off. After a read error, the next call tries again.
+    /// Passes the records of one epoch to `each`, continuing from where the last call left off.
+    /// After a read error, the next call tries again.
     ///
     /// Returns `true` if `each` stopped the iteration early by returning `false`.
     fn read_epoch(

@@ -31,7 +31,7 @@ use reference::{Purpose, ReferencePoints};
 
 /// When the network appears to have failed, other hosts are probed to confirm it. This is how long
 /// to wait for their responses before treating them as unresponsive.
-const PATIENCE: Duration = Duration::from_secs(15);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
 /// Minimum time between evaluations of the network's state, each of which takes time proportional
 /// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
@@ -597,7 +597,11 @@ impl<T> PathMonitor<T> {
         if now < self.overruled_until && evidence.outer == Reference::Missing {
             evidence.public_addresses = Tally::default();
         }
-        if now.since(since) >= PATIENCE { without_awaited_hosts(evidence) } else { evidence }
+        if now.since(since) >= CONFIRMATION_TIMEOUT {
+            without_awaited_hosts(evidence)
+        } else {
+            evidence
+        }
     }
 
     /// Checks for a fault in the internet connection if `scope` is public, and in the LAN

@@ -333,7 +333,7 @@ impl Schedule {
         }
 
         let tick = slot.next_tick(job.due);
-        if let Some(at) = slot.plan_recheck(is_ok, job, tick, now) {
+        if let Some(at) = slot.schedule_recheck(is_ok, job, tick, now) {
             if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
                 self.set_due(index, at);
                 return;
@@ -421,7 +421,7 @@ impl Slot {
     /// Rechecks start when a target switches between success and failure, or when its first probe
     /// fails. A recheck is skipped if it might not finish before the next regular probe, which is
     /// due at `tick`.
-    fn plan_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
+    fn schedule_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
         let recheck = self.target.recheck;
         let has_changed = std::mem::replace(&mut self.was_ok, is_ok) != is_ok;
         self.rechecks = if has_changed { recheck.times } else { self.rechecks.saturating_sub(1) };

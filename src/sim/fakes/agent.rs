@@ -222,7 +222,7 @@ impl SimAgent {
         let admitted = session::admit(&self.agent, hello, None, peer);
         let session = admitted.map_err(|refusal| refusal.text)?;
         let sender = Sender::new(Arc::clone(&session));
-        let session = SimSession { session, sender, bell: 0 };
+        let session = SimSession { session, sender, seen_generation: 0 };
         Ok((ours, session))
     }
 }
@@ -257,7 +257,7 @@ pub struct SimSession {
     session: Arc<Session>,
     sender: Sender,
     /// The notification count when the session last had nothing to send.
-    bell: u64,
+    seen_generation: u64,
 }
 
 impl SimSession {
@@ -289,7 +289,7 @@ impl SimSession {
 
     /// Returns the next time at which the session may have output to send.
     pub fn next_at(&self) -> Mono {
-        if self.session.agent.notifier.generation() == self.bell {
+        if self.session.agent.notifier.generation() == self.seen_generation {
             self.sender.wake_at()
         } else {
             clock::mono()
@@ -302,7 +302,7 @@ impl SimSession {
         let mut out = Vec::new();
         self.sender.fill(&mut out);
         if out.is_empty() {
-            self.bell = heard;
+            self.seen_generation = heard;
         }
         out
     }

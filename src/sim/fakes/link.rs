@@ -17,7 +17,7 @@ pub struct SimLink {
     intake: Intake,
     keepalive_at: Mono,
     /// The notification count when the session last had nothing to send.
-    bell: u64,
+    seen_generation: u64,
 }
 
 impl SimLink {
@@ -29,7 +29,7 @@ impl SimLink {
             link: Arc::clone(link),
             intake: Intake::new(link),
             keepalive_at: next_keepalive(),
-            bell: 0,
+            seen_generation: 0,
         })
     }
 
@@ -58,8 +58,11 @@ impl SimLink {
     /// Returns the next timer deadline.
     pub fn next_at(&self) -> Mono {
         let now = clock::mono();
-        let say =
-            if self.link.notifier.generation() == self.bell { self.keepalive_at } else { now };
+        let say = if self.link.notifier.generation() == self.seen_generation {
+            self.keepalive_at
+        } else {
+            now
+        };
         self.intake.next_at().min(say)
     }
 
@@ -68,7 +71,7 @@ impl SimLink {
         let generation = self.link.notifier.generation();
         let out = self.link.take_outgoing(&mut self.keepalive_at);
         if out.is_empty() {
-            self.bell = generation;
+            self.seen_generation = generation;
         }
         out
     }

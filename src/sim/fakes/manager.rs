@@ -60,7 +60,7 @@ pub struct SimManager {
     judge_not_before: Mono,
     keep_at: Mono,
     round: u64,
-    bell: u64,
+    seen_generation: u64,
     deliver_at: Mono,
     /// The time until which receivers are blocked on a slow disk.
     saved_at: Mono,
@@ -93,7 +93,7 @@ impl SimManager {
             judge_not_before: now,
             keep_at: now.after(KEEP_EVERY),
             round: 0,
-            bell: 0,
+            seen_generation: 0,
             deliver_at: now,
             saved_at: now,
             syncs: Vec::new(),
@@ -186,7 +186,7 @@ impl SimManager {
 
     /// Returns the next deadline.
     pub fn next_at(&self) -> Mono {
-        let judge = if self.core.notifier.generation() == self.bell {
+        let judge = if self.core.notifier.generation() == self.seen_generation {
             self.judge_at
         } else {
             self.judge_not_before
@@ -202,8 +202,8 @@ impl SimManager {
         let now = clock::mono();
         self.end_syncs(now);
         let heard = self.core.notifier.generation();
-        if now >= self.judge_at || (heard != self.bell && now >= self.judge_not_before) {
-            self.bell = heard;
+        if now >= self.judge_at || (heard != self.seen_generation && now >= self.judge_not_before) {
+            self.seen_generation = heard;
             self.core.evaluate_once(&mut self.rounds);
             self.judge_not_before = now.after(rounds::MIN_ROUND_INTERVAL);
             self.judge_at = now.after(

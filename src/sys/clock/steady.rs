@@ -180,12 +180,12 @@ mod tests {
         Reading { wall: Wall(wall), mono: Mono(second * 1_000_000), slept_ms }
     }
 
-    /// Looks at the host's clock every second. Each entry of `plan` says from which second on that
+    /// Looks at the host's clock every second. Each entry of `steps` says from which second on that
     /// clock is off, and by how many milliseconds. Returns each change with its second, and by how much
     /// the steady time is off at the end.
-    fn play(past: u64, plan: &[(u64, i64)], lasts: u64) -> (Vec<(u64, ClockChange)>, i64) {
+    fn play(past: u64, steps: &[(u64, i64)], lasts: u64) -> (Vec<(u64, ClockChange)>, i64) {
         let wall = |second: u64| {
-            let off = plan.iter().rev().find(|(from, _)| *from <= second);
+            let off = steps.iter().rev().find(|(from, _)| *from <= second);
             (T0 + second * 1000).saturating_add_signed(off.map_or(0, |(_, off)| *off))
         };
         let mut steady = SteadyClock::new(reading(0, wall(0), 0), Wall(past));
@@ -201,7 +201,7 @@ mod tests {
         use ClockChange::{Back, Jumped, Set};
         let since_1970 = T0 as i64;
         let hour = 3_600_000;
-        for (what, past, plan, lasts, changes, off) in [
+        for (what, past, steps, lasts, changes, off) in [
             ("nothing", T0, &[(0, 0)][..], 900, vec![], 0),
             ("adjusted", T0, &[(0, 0), (5, 400), (9, 800)], 900, vec![], 800),
             (
@@ -262,7 +262,7 @@ mod tests {
             ),
             ("a little behind", T0 + 9_000, &[(0, 0)], 900, vec![], 0),
         ] {
-            assert_eq!(play(past, plan, lasts), (changes, off), "{what}");
+            assert_eq!(play(past, steps, lasts), (changes, off), "{what}");
         }
     }
 

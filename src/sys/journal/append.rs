@@ -1,4 +1,4 @@
-//! Appends the records of one epoch (a run of the agent process) to segment files.
+//! Appends the records of one epoch to segment files.
 //!
 //! After a failed write or fsync, a segment is never written again, because a later fsync could
 //! succeed although data was lost. The caller resumes after the last durable record in a new

@@ -1,5 +1,5 @@
-//! Reads the records of one agent run (epoch) from its segment files while they are still being
-//! written, like `tail -f`. Agents use this to stream records to managers.
+//! Reads the records of one epoch from its segment files while they are still being written, like
+//! `tail -f`. Agents use this to stream records to managers.
 
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -11,7 +11,7 @@ use crate::sys::files;
 use crate::sys::journal::index::Index;
 use crate::sys::journal::segment::{Item, Scanner, gap_line};
 
-/// A read cursor over the journal records of one agent run (epoch).
+/// A read cursor over the journal records of one epoch.
 #[derive(Debug)]
 pub struct Follower {
     pub epoch: Epoch,

@@ -1,5 +1,4 @@
-//! The in-memory index of a journal directory, which lists the segment files of each epoch (a run
-//! of the agent process).
+//! The in-memory index of a journal directory, which lists the segment files of each epoch.
 //!
 //! Opening the index changes nothing on disk. Records are deleted only a whole segment at a time,
 //! and an epoch's newest segment is deleted only when the entire epoch is.
@@ -58,7 +57,7 @@ impl Segment {
     }
 }
 
-/// The segment files of one agent run (epoch), oldest first. There is at least one.
+/// The segment files of one epoch, oldest first. There is at least one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EpochIndex {
     pub epoch: Epoch,
@@ -87,12 +86,12 @@ impl EpochIndex {
     }
 }
 
-/// An index of one agent's journal directory, which lists the agent's runs (epochs) and their
-/// segment files.
+/// An index of one agent's journal directory, which lists the agent's epochs and their segment
+/// files.
 #[derive(Debug)]
 pub struct Index {
     pub dir: PathBuf,
-    /// The agent's runs (epochs), oldest first.
+    /// The agent's epochs, oldest first.
     epochs: Vec<EpochIndex>,
 }
 
@@ -178,13 +177,13 @@ impl Index {
         Ok((index, warnings))
     }
 
-    /// Returns the agent's runs (epochs), oldest first.
+    /// Returns the agent's epochs, oldest first.
     pub fn epochs(&self) -> impl DoubleEndedIterator<Item = &EpochIndex> + ExactSizeIterator {
         self.epochs.iter()
     }
 
     pub fn epoch(&self, epoch: Epoch) -> Option<&EpochIndex> {
-        // Search from the end, because most lookups are for the agent's latest run (epoch).
+        // Search from the end, because most lookups are for the agent's latest epoch.
         self.epochs.iter().rfind(|known| known.epoch == epoch)
     }
 
@@ -270,8 +269,8 @@ impl Index {
         self.epochs.iter_mut().flat_map(|e| &mut e.segments).find(|s| s.path == path)
     }
 
-    /// Removes a deleted segment file from the index. If it was the only segment of its agent run
-    /// (epoch), the run is removed too.
+    /// Removes a deleted segment file from the index. If it was the only segment of its epoch, the
+    /// run is removed too.
     pub fn forget(&mut self, path: &Path) {
         for epoch in &mut self.epochs {
             epoch.segments.retain(|s| s.path != path);

@@ -1,10 +1,10 @@
 //! The append-only record store, which holds an agent's outgoing records and a manager's history.
 //!
 //! A journal is a directory of segment files. Each segment starts with a header line, followed by
-//! consecutive records of one epoch (a run of the agent process). Only the process that created a
-//! segment appends to it, and only until a write or fsync fails. Records that were not yet durable
-//! are then rewritten to a new segment, so segments can overlap and readers must skip duplicates.
-//! An incomplete last line is ignored, and corruption elsewhere is reported as a gap.
+//! consecutive records of one epoch. Only the process that created a segment appends to it, and
+//! only until a write or fsync fails. Records that were not yet durable are then rewritten to a new
+//! segment, so segments can overlap and readers must skip duplicates. An incomplete last line is
+//! ignored, and corruption elsewhere is reported as a gap.
 
 mod append;
 mod compact;

@@ -10,8 +10,8 @@ use crate::model::{Epoch, Id, Wall};
 use crate::sys::files::disk::{self, File};
 use crate::sys::line_reader::{LineEnd, LineReader};
 
-/// How many records of one agent run (epoch) were stored, summarised or dropped. The counts
-/// saturate instead of overflowing.
+/// How many records of one epoch were stored, summarised or dropped. The counts saturate instead of
+/// overflowing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Totals {
     /// The number of records that were stored individually.
@@ -51,13 +51,13 @@ impl std::ops::AddAssign for Totals {
     }
 }
 
-/// The header line of a segment file. It identifies the agent run (epoch), and says how many of
-/// that run's records precede this segment.
+/// The header line of a segment file. It identifies the epoch, and says how many of that run's
+/// records precede this segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SegmentHeader {
     pub agent: Id,
     pub epoch: Epoch,
-    /// The ordinal number of the agent run (epoch), used to sort runs chronologically.
+    /// The ordinal number of the epoch, used to sort runs chronologically.
     pub order: u64,
     /// The sequence number of the last record before this segment.
     pub last: u64,
@@ -69,7 +69,7 @@ pub struct SegmentHeader {
 }
 
 impl SegmentHeader {
-    /// Returns the header for the first segment file of an agent run (epoch).
+    /// Returns the header for the first segment file of an epoch.
     pub fn new(agent: Id, epoch: Epoch, order: u64) -> SegmentHeader {
         SegmentHeader { agent, epoch, order, ..SegmentHeader::default() }
     }

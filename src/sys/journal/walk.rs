@@ -1,5 +1,4 @@
-//! Reads all records of one agent run (epoch) for commands such as `report`, even while they are
-//! being written.
+//! Reads all records of one epoch for commands such as `report`, even while they are being written.
 //!
 //! Each sequence number is reported once, either with its record or as missing. If a failed fsync
 //! left a record in two segments, the copy in the older segment is used. Segments that disappear
@@ -35,7 +34,7 @@ pub struct Walked {
 }
 
 /// Calls `each` for every record line in `segments`, and for every gap in the sequence numbers. The
-/// segments must be in order and belong to one agent run (epoch).
+/// segments must be in order and belong to one epoch.
 ///
 /// Each line is passed with the range of sequence numbers that it covers, minus any that an earlier
 /// call already covered.

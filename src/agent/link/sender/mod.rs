@@ -51,9 +51,9 @@ pub struct Sender {
     states: StateQueue,
     /// The read position in the spool, kept between batches.
     follower: Option<Follower>,
-    /// The agent run (epoch) to which the most recently sent records belong.
+    /// The epoch to which the most recently sent records belong.
     sent_epoch: Option<Epoch>,
-    /// The agent runs (epochs) that have been reported to the manager in a keepalive.
+    /// The epochs that have been reported to the manager in a keepalive.
     announced: HashSet<Epoch>,
     /// Whether there is a backlog of unsent records.
     catching_up: bool,
@@ -117,8 +117,8 @@ impl Sender {
         if lock(&self.session.shared).resumed && !self.has_resumed {
             self.has_resumed = true;
             // Reset the queue so that every target's state is sent again. This is needed because
-            // the current run's records may have been given a new epoch (run ID) while the
-            // manager's `resume` message was handled.
+            // the current run's records may have been given a new epoch while the manager's
+            // `resume` message was handled.
             self.states = StateQueue::default();
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
@@ -289,8 +289,8 @@ impl Sender {
             _ => Follower::new(run, sent + 1),
         };
         let follower = self.follower.insert(follower);
-        // Older managers expect every epoch (run of the agent) to start at record 1. If this epoch
-        // starts later, send a gap record that covers the preceding sequence numbers.
+        // Older managers expect every epoch to start at record 1. If this epoch starts later, send
+        // a gap record that covers the preceding sequence numbers.
         follower.give_up(forked_after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {

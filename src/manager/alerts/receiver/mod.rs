@@ -105,7 +105,7 @@ impl Notified {
         Notified { condition, since, at, unsure: false, thread: None }
     }
 
-    fn fact(self) -> TimedCondition {
+    fn timed(self) -> TimedCondition {
         self.condition.since(self.since)
     }
 
@@ -326,12 +326,12 @@ impl Receiver {
         let mut changes = Vec::new();
         for agent in agents {
             let review = review.agents.get(agent).unwrap_or(&nothing_open);
-            let Some(current) = review.fact(observer) else { continue };
+            let Some(current) = review.condition(observer) else { continue };
             let subject = Subject::Coverage(agent.clone());
             let notified = self.last_certain_notification(&subject, current, observer.now);
             if review.has_news() || self.is_news(notified, current, observer.now) {
                 changes.push((
-                    Change::new(subject, notified.fact(), current),
+                    Change::new(subject, notified.timed(), current),
                     review.text(agent, observer),
                 ));
             }
@@ -824,7 +824,7 @@ impl Receiver {
         subject: Subject,
         now: Wall,
     ) -> Option<Change> {
-        let is = self.wanted_fact(source, &subject)?;
+        let is = self.wanted_condition(source, &subject)?;
         let notified = self.last_certain_notification(&subject, is, now);
         // Use `last_outage` only if the last notification to this receiver said that the target was
         // down, and `last_outage` ended after the start time given in that notification.
@@ -840,7 +840,7 @@ impl Receiver {
             // last reported as down.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
             Some(outage) => (outage.was, is),
-            None if self.is_news(notified, is, now) => (notified.fact(), is),
+            None if self.is_news(notified, is, now) => (notified.timed(), is),
             None => return None,
         };
         Some(Change::new(subject, was, is))
@@ -867,11 +867,11 @@ impl Receiver {
     /// threshold, or if a reminder is due.
     fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
         // Don't notify about a removed target or agent unless it had an ongoing problem.
-        if known.fact().is_fine() && is.condition == Condition::Gone {
+        if known.timed().is_fine() && is.condition == Condition::Gone {
             return false;
         }
         let reminds = self.rule.reminder().is_some_and(|repeat| now.since(known.at) >= repeat);
-        is.differs_from(known.fact()) || reminds
+        is.differs_from(known.timed()) || reminds
     }
 
     /// Returns the condition to report to this receiver for `subject`, or `None` if there is
@@ -882,7 +882,11 @@ impl Receiver {
     /// A flapping target can have the condition `Down` even while it is responding, because its
     /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
     /// receiver was already told that it is down. In that case, the result is `None`.
-    fn wanted_fact(&self, source: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
+    fn wanted_condition(
+        &self,
+        source: &impl AlertSource,
+        subject: &Subject,
+    ) -> Option<TimedCondition> {
         let current = source.fact(subject)?;
         let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,

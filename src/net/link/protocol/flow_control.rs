@@ -26,7 +26,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 /// A batch of data that has been sent but not yet acknowledged.
 #[derive(Debug, Clone, Copy)]
 struct Batch {
-    /// The epoch (agent run) of the batch's last record. `seq` is that record's sequence number.
+    /// The epoch of the batch's last record. `seq` is that record's sequence number.
     epoch: Epoch,
     seq: u64,
     /// When the batch's first bytes were sent.

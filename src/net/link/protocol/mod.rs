@@ -35,8 +35,7 @@ pub const LINE_BYTES_MAX: usize = crate::model::record::LINE_BYTES_MAX;
 /// Maximum number of configuration bytes per message, chosen so that the message still fits in a
 /// line after JSON escaping.
 const CONFIG_PART_BYTES: usize = 24 * 1024;
-/// Maximum number of epochs (agent runs) listed in one keepalive, so that the message fits in a
-/// line.
+/// Maximum number of epochs listed in one keepalive, so that the message fits in a line.
 pub const EPOCHS_MAX: usize = 256;
 /// Maximum value of a configuration's revision counter.
 pub const COUNTER_MAX: u64 = SEQ_MAX;
@@ -111,7 +110,7 @@ pub struct ProvenHello {
     pub proof: [u8; 32],
 }
 
-/// The sequence numbers of the records that an agent still stores for one of its runs (an epoch).
+/// The sequence numbers of the records that an agent still stores for one of its epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochRange {
     pub epoch: Epoch,
@@ -124,16 +123,16 @@ pub struct EpochRange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fork {
     pub epoch: Epoch,
-    /// The epoch (agent run) from which the new epoch branches off. Records up to sequence number
-    /// `after` stay in this parent epoch, and the new epoch starts at `after + 1`.
+    /// The epoch from which the new epoch branches off. Records up to sequence number `after` stay
+    /// in this parent epoch, and the new epoch starts at `after + 1`.
     pub of: Epoch,
     pub after: u64,
 }
 
 object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 
-/// The position of a record in an epoch (one run of an agent). It identifies either the last record
-/// that a manager has, or a record whose checksum an agent requests.
+/// The position of a record in an epoch. It identifies either the last record that a manager has,
+/// or a record whose checksum an agent requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     pub epoch: Epoch,
@@ -158,10 +157,10 @@ impl From<(Epoch, u64)> for Cursor {
 /// The status that an agent includes in each keepalive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Status {
-    /// The ranges of records that the manager may still need, one per epoch (agent run), oldest
-    /// first. The last entry is the current epoch.
+    /// The ranges of records that the manager may still need, one per epoch, oldest first. The last
+    /// entry is the current epoch.
     pub epochs: Vec<EpochRange>,
-    /// Whether the agent has more epochs (runs of the agent) than fit in one keepalive.
+    /// Whether the agent has more epochs than fit in one keepalive.
     pub more: bool,
     /// The entries of `epochs` that branched off from an earlier epoch when the host was restored
     /// from a snapshot.
@@ -280,14 +279,14 @@ pub enum Message {
         status: Option<Status>,
     },
     /// Sent by a manager to say where the agent should resume: the last sequence number that the
-    /// manager has stored for each epoch (agent run).
+    /// manager has stored for each epoch.
     Resume(Vec<Cursor>),
     /// Sent by a manager to confirm that all records up to `seq` are stored durably.
     Ack {
         epoch: Epoch,
         seq: u64,
     },
-    /// Sent by an agent to announce which epoch (agent run) the following records belong to.
+    /// Sent by an agent to announce which epoch the following records belong to.
     Epoch(Epoch),
     /// Sent by an agent to report the latest states of its targets, as of the record with sequence
     /// number `seq`.

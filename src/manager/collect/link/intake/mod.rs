@@ -43,7 +43,7 @@ const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 pub(super) struct Intake {
     link: Arc<Link>,
     store: Arc<Store>,
-    /// The epoch (run of the agent) to which the incoming records belong.
+    /// The epoch to which the incoming records belong.
     epoch: Option<Epoch>,
     /// The IDs of the agent's runs that have been reported in this session.
     listed: HashSet<Epoch>,
@@ -225,14 +225,14 @@ impl Intake {
         }
         lock(&self.link.inner).shown.last_seen = Some(now);
         self.store.run(move |store| store.write(epoch, &records, &lines, was_clock_set));
-        self.plan_sync();
+        self.schedule_sync();
         self.link.publish();
     }
 
     /// Schedules the next fsync. It is due after the `--flush` interval, or sooner if many records
     /// are waiting. While the agent delivers a backlog, fsyncs are more frequent, but are spaced
     /// out so that they normally take at most a fifth of the time.
-    fn plan_sync(&mut self) {
+    fn schedule_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let delay = match (inner.shown.to_fetch, self.unsynced) {
             (0, ..UNSYNCED_MAX) => self.link.manager.options.flush,

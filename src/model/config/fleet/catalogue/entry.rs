@@ -1,4 +1,4 @@
-//! The entries of the catalogue (the log of fleet changes). Each is stored as one line of JSON.
+//! The entries of the catalogue. Each is stored as one line of JSON.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;

@@ -1,5 +1,4 @@
-//! Decides which targets of a fleet are already in the catalogue (the history of the fleet's
-//! configuration), and which groups were renamed.
+//! Decides which targets of a fleet are already in the catalogue, and which groups were renamed.
 //!
 //! After an edit to the fleet, each target is matched to a known target by the first of these rules
 //! that applies:

@@ -144,7 +144,7 @@ pub(crate) struct Matcher {
     /// The index in `slots` that was used for the previous record. It saves a lookup in
     /// `slot_indexes` if the next record has the same target name.
     latest_slot: usize,
-    /// The agent run (`Epoch`) and the sequence number of the latest record.
+    /// The epoch and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
     /// Set only if the latest record is a `began` record, which marks the start of probing a
     /// target. Holds the record's time and the target's previous cache entry. That entry is still

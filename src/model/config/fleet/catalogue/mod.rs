@@ -93,8 +93,8 @@ impl PartialEq for Catalogue {
 }
 
 impl Fleet {
-    /// Returns the catalogue, which is the log of changes to the fleet. If the fleet was parsed
-    /// without a data directory, returns a catalogue in which the fleet has never changed.
+    /// Returns the catalogue. If the fleet was parsed without a data directory, returns a catalogue
+    /// in which the fleet has never changed.
     pub(crate) fn catalogue(&self) -> Arc<Catalogue> {
         if !self.catalogue.is_empty() {
             return Arc::clone(&self.catalogue);
@@ -103,8 +103,7 @@ impl Fleet {
         Arc::new(migrated).updated(self, Wall::LAST)
     }
 
-    /// Records the current configuration in the catalogue (the log of fleet changes), effective
-    /// from `now`.
+    /// Records the current configuration in the catalogue, effective from `now`.
     pub(crate) fn update_catalogue(&mut self, now: Wall) {
         self.catalogue = self.catalogue.updated(self, now);
     }

@@ -30,8 +30,8 @@ enum Subject<'e> {
 }
 
 impl Catalogue {
-    /// Returns a copy of the catalogue (the history of fleet changes) in which `fleet` takes effect
-    /// at `now`. If the fleet has not changed, returns the same `Arc`.
+    /// Returns a copy of the catalogue in which `fleet` takes effect at `now`. If the fleet has not
+    /// changed, returns the same `Arc`.
     pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
