@@ -555,6 +555,10 @@ pub(crate) mod in_net_stream {
     pub use crate::net::stream::normalize_timeout as timed_out;
 }
 
+pub(crate) mod in_packet_loss {
+    pub use crate::model::sample::Measurement as Packets;
+}
+
 pub(crate) mod in_probe {
     pub use crate::probe::tcp::{
         Connection, InteractiveConnection as Call, OpenConnection as Visit, io_failure as broken,

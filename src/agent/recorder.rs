@@ -135,7 +135,7 @@ impl Recorder {
     pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
         self.record_clock_if_stepped(&mut table, sample.at, started);
-        let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
+        let has_host_name = target.address.literal().is_none() && target.kind.uses_network();
         if sample.is_unresolved() && has_host_name {
             table.unresolved.entry(target.name.clone()).or_insert(started);
         } else if !table.unresolved.is_empty() {
@@ -174,10 +174,8 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // For a heartbeat check, treat a new failure reason as a state change. The wait for the
-        // first check-in is recorded as a failure and can last up to a year. If a real failure
-        // follows, its downtime must not include that wait.
-        let has_new_reason = target.kind.is_heartbeat()
+        // If a real failure follows the initial wait, its downtime must not include that wait.
+        let has_new_reason = target.kind.starts_by_waiting()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
         if previous.failure.is_some() != has_failed || has_new_reason {
@@ -260,7 +258,7 @@ impl Recorder {
     pub(crate) fn responding_states(&self) -> Vec<TargetNow> {
         let table = lock(&self.table);
         let should_respond = table.rows.values().filter(|latest| {
-            latest.target.want != Want::Closed && !latest.target.kind.is_heartbeat()
+            latest.target.want != Want::Closed && latest.target.kind.uses_network()
         });
         should_respond.map(target_state).collect()
     }

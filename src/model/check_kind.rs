@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::http::HttpCheck;
-use super::{DnsCheck, Heartbeat};
+use super::{DnsCheck, FailureKind, Heartbeat};
 
 /// What a probe of a target does.
 ///
-/// Each variant holds the settings that are specific to its kind. Only the configuration code and
-/// `probe::run` match on this enum. All other code either handles results, which are the same for
-/// every kind, or calls one of its methods.
+/// Each variant holds the settings that are specific to its kind. Only the code that parses, prints
+/// or runs a check matches on this enum. All other code asks for the property that it depends on.
+/// The methods match exhaustively, so a new kind doesn't compile until it has answered each one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum CheckKind {
     /// Connects to a port, and runs the target's script if it has one.
@@ -27,14 +27,95 @@ pub enum CheckKind {
 }
 
 impl CheckKind {
+    /// Returns whether a probe contacts the target's address.
+    ///
+    /// Only then does a result depend on the agent's network and name servers: it is evidence about
+    /// them, and a failure is suppressed while the uplink is down.
+    pub(crate) fn uses_network(&self) -> bool {
+        match self {
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
+            Self::Heartbeat(_) => false,
+        }
+    }
+
     /// Returns whether every probe opens a TCP connection to the target's address.
     ///
     /// Such probes are subject to firewalls' connection rate limits, and their connect time reveals
     /// packet loss.
     pub(crate) fn uses_tcp(&self) -> bool {
         match self {
-            CheckKind::Tcp | CheckKind::Http(_) => true,
-            CheckKind::Ping | CheckKind::Dns(_) | CheckKind::Heartbeat(_) => false,
+            Self::Tcp | Self::Http(_) => true,
+            Self::Ping | Self::Dns(_) | Self::Heartbeat(_) => false,
+        }
+    }
+
+    /// Returns whether the address has a port that users choose, rather than a placeholder.
+    pub(crate) fn has_port(&self) -> bool {
+        match self {
+            Self::Tcp | Self::Dns(_) | Self::Http(_) => true,
+            Self::Ping | Self::Heartbeat(_) => false,
+        }
+    }
+
+    /// Returns whether the duration of a probe is a response time that is worth showing.
+    pub(crate) fn measures_latency(&self) -> bool {
+        match self {
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
+            Self::Heartbeat(_) => false,
+        }
+    }
+
+    /// Returns whether settings such as `interval` and `down_after` apply, and with them the fleet's
+    /// defaults.
+    pub(crate) fn has_probe_settings(&self) -> bool {
+        match self {
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
+            Self::Heartbeat(_) => false,
+        }
+    }
+
+    /// Returns whether a probe only reads a state that the agent keeps for the target.
+    ///
+    /// The first result is then available as soon as the agent starts. A probe must not start
+    /// early, because it may be scheduled for the very moment at which that state changes.
+    pub(crate) fn reads_local_state(&self) -> bool {
+        match self {
+            Self::Heartbeat(_) => true,
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
+        }
+    }
+
+    /// Returns whether a new target reports failures while it waits for its first real result.
+    ///
+    /// That wait can last a year, so a failure of another kind starts a new state instead of
+    /// continuing it.
+    pub(crate) fn starts_by_waiting(&self) -> bool {
+        match self {
+            Self::Heartbeat(_) => true,
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
+        }
+    }
+
+    /// Returns whether the target reports to a secret URL. That URL leads to exactly one agent, so
+    /// the target never has other locations to compare with.
+    pub(crate) fn has_check_in_url(&self) -> bool {
+        match self {
+            Self::Heartbeat(_) => true,
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
+        }
+    }
+
+    /// Returns this kind's own short label for a result, where `why` is `None` for a success.
+    /// Returns `None` if the latency or the reason for the failure describes the result.
+    pub(crate) fn result_label(&self, why: Option<FailureKind>) -> Option<&'static str> {
+        match self {
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => None,
+            Self::Heartbeat(_) => Some(match why {
+                None => "on time",
+                Some(FailureKind::Timeout) => "overdue",
+                Some(FailureKind::Mismatch) => "job failed",
+                Some(_) => "not listening",
+            }),
         }
     }
 

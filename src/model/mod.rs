@@ -25,7 +25,7 @@ mod name;
 mod path;
 pub mod record;
 mod rules;
-mod sample;
+pub(crate) mod sample;
 pub mod script;
 pub mod stats;
 mod target;
@@ -39,6 +39,7 @@ pub use id::{ContentHash, Epoch, Id, KeyId, Revision};
 pub use name::{ByName, Name, NameInterner, QuickHash};
 pub use path::{PathEvidence, PathFault, PathState};
 pub use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
+pub(crate) use sample::Measurement;
 pub use sample::{Failure, FailureKind, Phases, Sample};
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 

@@ -87,7 +87,52 @@ pub struct Phases {
     pub close: Option<u64>,
 }
 
+/// What a probe measured about the path to its target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Measurement {
+    /// A TCP connection was established in this many microseconds.
+    Connected(u64),
+    /// A ping or DNS request was answered, after the given number of lost requests.
+    Answered(u32),
+    /// The probe got no response in the given number of attempts.
+    Unanswered(u32),
+}
+
+impl Measurement {
+    /// Returns how many packets were lost before the target responded.
+    ///
+    /// A handshake that takes a second or more has probably retransmitted its SYN, because that is
+    /// the initial retransmission timeout (RFC 6298).
+    pub(crate) fn retransmissions(self) -> u32 {
+        match self {
+            Measurement::Connected(us) => u32::from(us >= 1_000_000),
+            Measurement::Answered(lost) => lost,
+            Measurement::Unanswered(_) => 0,
+        }
+    }
+}
+
 impl Sample {
+    /// Returns what the probe measured, or `None` if it reveals nothing about the path, as with a
+    /// refused connection, a failed lookup or a heartbeat.
+    ///
+    /// Records don't store the kind of check, so this is the one place that derives the measurement
+    /// from the phases that a record has.
+    pub(crate) fn measurement(&self) -> Option<Measurement> {
+        if let Some(us) = self.phases.connect {
+            return Some(Measurement::Connected(us));
+        }
+        if self.phases.first_byte.is_some() {
+            return Some(Measurement::Answered(self.tries.saturating_sub(1)));
+        }
+        self.is_unresponsive().then_some(Measurement::Unanswered(self.tries))
+    }
+
+    /// Returns whether the probe established a TCP connection.
+    pub(crate) fn has_connected(&self) -> bool {
+        self.phases.connect.is_some()
+    }
+
     /// Returns whether the probe failed on the agent's side, leaving the target's state unknown.
     pub fn is_unknown(&self) -> bool {
         self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
@@ -113,8 +158,8 @@ impl Sample {
 
     /// Returns whether the remote host responded at all, even if only to refuse the connection.
     pub fn has_response(&self) -> bool {
-        let has_connected = self.phases.connect.is_some();
-        has_connected || self.failure.as_ref().is_none_or(|failure| failure.why.is_response())
+        self.has_connected()
+            || self.failure.as_ref().is_none_or(|failure| failure.why.is_response())
     }
 
     /// Returns whether the probe tried to connect and got no response, not even a refusal.
@@ -123,23 +168,18 @@ impl Sample {
             return false;
         };
         matches!(failure.why, FailureKind::Timeout | FailureKind::Unreachable)
-            && self.phases.connect.is_none()
+            && !self.has_connected()
             && self.tries > 0
     }
 
-    /// Returns whether the SYN was probably retransmitted, which indicates packet loss. The initial
-    /// retransmission timeout is one second (RFC 6298).
+    /// Returns whether the SYN was probably retransmitted, which indicates packet loss.
     pub fn is_syn_retransmitted(&self) -> bool {
-        self.phases.connect.is_some_and(|us| us >= 1_000_000)
+        self.has_connected() && self.retransmissions() > 0
     }
 
-    /// For a successful ping or DNS probe, returns how many requests were lost before one was
-    /// answered. Returns `None` for any other result.
-    pub(crate) fn lost_datagrams(&self) -> Option<u32> {
-        if self.phases.connect.is_some() || self.phases.first_byte.is_none() {
-            return None;
-        }
-        Some(self.tries.saturating_sub(1))
+    /// Returns how many packets were lost before the target responded.
+    pub(crate) fn retransmissions(&self) -> u32 {
+        self.measurement().map_or(0, Measurement::retransmissions)
     }
 
     pub fn ok(&self) -> bool {

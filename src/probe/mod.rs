@@ -1,9 +1,7 @@
 //! The kinds of check, each in its own module, and the schedule that decides when they run.
 //!
-//! `run` is the only function that dispatches on [`CheckKind`]. The schedule, spool, link,
-//! timelines and alerts see only the [`Sample`] that it returns. To add a kind of check, add a
-//! `CheckKind` variant, a submodule with its own `run` function, a match arm in `run` below, and
-//! the configuration keys.
+//! `run` dispatches on the [`CheckKind`]. The schedule, spool, link, timelines and alerts see only
+//! the [`Sample`] that it returns, and the properties that the kind declares.
 
 mod datagram;
 mod dns;
@@ -53,20 +51,17 @@ pub(crate) struct ProbeOutcome {
 /// Other code relies on the following conventions, so every kind of check must follow them:
 /// - A `Local` or `Unsupported` failure makes the target's state unknown. Any other failure means
 ///   that the target is down.
-/// - A `Timeout` or `Unreachable` failure, with `tries` above zero and no connect time, means that
-///   nothing responded. The agent then checks its own network before it blames the target.
+/// - [`Sample::measurement`] describes what the probe did. If it is `Unanswered`, the agent checks
+///   its own network before it blames the target.
 /// - `addr` is the address that was probed, if the target has a host name.
-/// - A result with a first-byte time but no connect time means that a ping or DNS request was
-///   answered. Managers then count `tries - 1` packets as lost.
 ///
 /// # Errors
 ///
 /// Fails only if this host lacks the resources for a probe, such as file descriptors or memory. If
 /// the target is down, the function returns `Ok` with a failed [`Sample`].
 pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
-    let kind = &request.target.kind;
     let mut note = None;
-    let mut sample = match kind {
+    let mut sample = match &request.target.kind {
         CheckKind::Tcp => tcp::run(request)?,
         CheckKind::Http(check) => {
             let outcome = http::run(request, check)?;
@@ -78,11 +73,6 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
     };
 
-    // Clear the connect time unless the probe uses TCP, because managers interpret a connect time
-    // of about a second as a lost and retransmitted SYN.
-    if !kind.uses_tcp() {
-        sample.phases.connect = None;
-    }
     if let Some(failure) = &mut sample.failure {
         let len = truncate(&failure.text, TEXT_LEN_MAX).len();
         failure.text.truncate(len);

@@ -121,7 +121,7 @@ impl Prober {
     pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
         let mut shortest_interval = INTERVAL_MAX;
         for (index, target) in pool.schedule.targets().enumerate() {
-            if let Some(target) = target.filter(|target| !target.kind.is_heartbeat()) {
+            if let Some(target) = target.filter(|target| target.kind.uses_network()) {
                 shortest_interval = shortest_interval.min(target.interval);
             }
             if !pool.schedule.is_new(index) {
@@ -215,7 +215,7 @@ impl Prober {
 
 /// Returns whether probing `target` can show that the agent's own network is up or down.
 fn is_evidence(target: &Target) -> bool {
-    !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
+    target.kind.uses_network() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
 /// Records in `sample` whether the target or the agent's own network is to blame for an unanswered
@@ -261,7 +261,7 @@ pub(super) fn record_connect_outcome(
     now: Mono,
 ) {
     let outcome = match &sample.failure {
-        Some(failure) if sample.phases.connect.is_none() => match failure.why {
+        Some(failure) if !sample.has_connected() => match failure.why {
             FailureKind::Refused => ConnectOutcome::Refused,
             _ => ConnectOutcome::Failed,
         },

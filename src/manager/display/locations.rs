@@ -192,7 +192,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     // Show "no network" if the agent has lost its internet connection and has no current result for
     // the target. An offline agent can still have current results for targets on its LAN.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
-    if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
+    if agent.is_lost && has_no_state && target.address.kind.uses_network() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));
     }
     let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
@@ -203,10 +203,10 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let reason = row.why.map(|why| failure_label_for(&target.address.kind, why, &row.text));
     Some(match row.state {
         State::Unknown if target.is_waiting => Cell::with_text(StateClass::Unreachable, "waiting"),
-        State::Up if target.address.kind.is_heartbeat() => {
-            Cell::with_text(StateClass::Up, "on time")
-        }
-        State::Up => Cell::with_latency(StateClass::Up, row),
+        State::Up => match target.address.kind.result_label(None) {
+            Some(label) => Cell::with_text(StateClass::Up, label),
+            None => Cell::with_latency(StateClass::Up, row),
+        },
         State::Slow => Cell::with_latency(StateClass::Slow, row),
         State::Down => Cell::with_text(StateClass::Down, reason.unwrap_or("recovering")),
         _ => Cell::with_text(StateClass::Unreachable, reason.unwrap_or("no data")),
@@ -222,14 +222,7 @@ fn since(target: &TargetStatus<'_>) -> Option<Wall> {
 
 /// Returns a short label for a failure of a target of this kind.
 pub(crate) fn failure_label_for<'a>(kind: &CheckKind, why: FailureKind, text: &'a str) -> &'a str {
-    if !kind.is_heartbeat() {
-        return short_reason(why, text);
-    }
-    match why {
-        FailureKind::Timeout => "overdue",
-        FailureKind::Mismatch => "job failed",
-        _ => "not listening",
-    }
+    kind.result_label(Some(why)).unwrap_or_else(|| short_reason(why, text))
 }
 
 /// Returns a short label for a failure: the HTTP status code if `text` reports one, and the failure
@@ -364,7 +357,7 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
                 .unwrap_or_default()
         }
         (0, _) => String::new(),
-        (1, 0) if agents.len() == 1 || target.address.kind.is_heartbeat() => String::new(),
+        (1, 0) if agents.len() == 1 || target.address.kind.has_check_in_url() => String::new(),
         (1, 0) => format!("seen only from {}", failing[0]),
         (_, 0) => "the service itself".to_string(),
         _ if failing.len() > healthy.len() => {

@@ -195,8 +195,7 @@ impl FleetTimelines {
             return None;
         }
 
-        // An uplink outage doesn't suppress the failures of a heartbeat check.
-        let uplink = (!target.is_heartbeat).then_some((&self.uplinks[agent], State::Unknown));
+        let uplink = target.uses_network.then_some((&self.uplinks[agent], State::Unknown));
         let parents = parents.iter().map(|outages| (outages, State::Unreachable));
         let mut recheck_at = None;
         for (causes, replacement) in uplink.into_iter().chain(parents) {

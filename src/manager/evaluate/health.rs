@@ -9,8 +9,7 @@ use std::collections::VecDeque;
 
 use super::packet_loss::Loss;
 use crate::base::keyword::words;
-use crate::manager::evaluate::packet_loss::Packets;
-use crate::model::{RESULTS_MAX, Rules, Wall, micros};
+use crate::model::{Measurement, RESULTS_MAX, Rules, Wall, micros};
 
 words! {
     /// The state of a target, overall or as one agent sees it. The variants are in display order.
@@ -55,7 +54,7 @@ pub struct Streak {
     pub answered_us: Option<u64>,
     /// The measurement from which packet loss is estimated, or `None` if these probes don't provide
     /// one.
-    pub packets: Option<Packets>,
+    pub packets: Option<Measurement>,
     /// The number of consecutive results in this streak. Always at least 1.
     pub count: u32,
     /// The start time of the first probe in this series of identical results.
@@ -298,8 +297,11 @@ mod tests {
         {
             let mut health = Health::default();
             for (second, letter) in (1..).zip(results.chars()) {
-                let packets =
-                    if letter == 'x' { Packets::Unanswered(1) } else { Packets::Answered(0) };
+                let packets = if letter == 'x' {
+                    Measurement::Unanswered(1)
+                } else {
+                    Measurement::Answered(0)
+                };
                 health.apply(
                     &rules("3", 2),
                     Streak { packets: Some(packets), ..run(letter, second) },

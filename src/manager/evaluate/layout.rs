@@ -77,9 +77,8 @@ pub struct TargetLayout {
     rows: Range<usize>,
     /// An identifier for the target's host, as returned by [`host_id`].
     pub host: u64,
-    /// Whether the target is a heartbeat check. An uplink outage does not suppress the failures of
-    /// such a target.
-    pub(crate) is_heartbeat: bool,
+    /// Whether an uplink outage suppresses the target's failures.
+    pub(crate) uses_network: bool,
     pub rules: Versioned<Rules>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
@@ -131,7 +130,7 @@ impl FleetLayout {
                 group: target.group_at(at).cloned(),
                 rows: row..row,
                 host: host_id(target, at),
-                is_heartbeat: target.is_heartbeat_at(at),
+                uses_network: target.used_network_at(at),
                 rules: Versioned::clone(&target.rules),
                 ..Default::default()
             });

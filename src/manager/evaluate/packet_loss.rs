@@ -8,39 +8,17 @@
 //! all, its requests count as lost only if the target replies again before it is declared down.
 //! This prevents an outage from also being reported as packet loss.
 
-use crate::model::Sample;
+use crate::model::Measurement;
 use crate::model::stats::Ratio;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_packet_loss::*;
 
 /// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;
 /// TCP's initial retransmission timeout, in microseconds.
 const INITIAL_RTO_US: u64 = 1_000_000;
-
-/// What one probe reveals about packet loss.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Packets {
-    /// A TCP connection was established in this many microseconds.
-    Connected(u64),
-    /// A ping or DNS request was answered, after the given number of lost requests.
-    Answered(u32),
-    /// The probe got no response in the given number of attempts.
-    Unanswered(u32),
-}
-
-impl Packets {
-    pub(crate) fn of(sample: &Sample) -> Option<Packets> {
-        if let Some(us) = sample.phases.connect {
-            return Some(Packets::Connected(us));
-        }
-        if let Some(lost) = sample.lost_datagrams() {
-            return Some(Packets::Answered(lost));
-        }
-        if sample.is_unresponsive() {
-            return Some(Packets::Unanswered(sample.tries));
-        }
-        None
-    }
-}
 
 /// Tracks which of the most recent connections or requests lost a packet.
 #[derive(Debug, Clone, Copy, Default)]
@@ -63,21 +41,23 @@ pub struct Loss {
 
 impl Loss {
     /// Records the packets of one probe.
-    pub(crate) fn record(&mut self, packets: Packets) {
+    pub(crate) fn record(&mut self, packets: Measurement) {
         self.last_count = 0;
         match packets {
-            Packets::Connected(us) => {
+            Measurement::Connected(us) => {
                 self.discard_unanswered();
                 self.record_connect(us);
             }
-            Packets::Answered(lost) => {
+            Measurement::Answered(lost) => {
                 let lost = lost.saturating_add(std::mem::take(&mut self.unanswered));
                 for _ in 0..lost.min(WINDOW_LEN) {
                     self.push(true);
                 }
                 self.push(false);
             }
-            Packets::Unanswered(tries) => self.unanswered = self.unanswered.saturating_add(tries),
+            Measurement::Unanswered(tries) => {
+                self.unanswered = self.unanswered.saturating_add(tries)
+            }
         }
     }
 
@@ -172,7 +152,7 @@ mod tests {
 
     #[test]
     fn lost_requests_count_once_another_is_answered() {
-        use Packets::{Answered, Connected, Unanswered};
+        use Measurement::{Answered, Connected, Unanswered};
         for (probes, share, last_share) in [
             (&[Answered(0), Answered(1)][..], Ratio(1, 3), Ratio(1, 2)),
             (&[Answered(1), Unanswered(2)], Ratio(1, 2), Ratio(0, 0)),

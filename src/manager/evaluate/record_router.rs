@@ -16,11 +16,10 @@ use std::iter::Peekable;
 use super::row::RowRecord;
 use super::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
-use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::config::{Catalogue, CatalogueTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
-use crate::model::{Mono, Name, Sample, Wall, Want};
+use crate::model::{Measurement, Mono, Name, Sample, Wall, Want};
 use crate::probe::schedule::host_no;
 
 /// The maximum number of summary records (compacted results) buffered per target.
@@ -146,7 +145,7 @@ impl RecordRouter {
         }
         RowRecord::Result {
             answered_us: sample.ok().then_some(sample.us),
-            packets: Packets::of(sample),
+            packets: sample.measurement(),
         }
     }
 
@@ -278,5 +277,8 @@ fn by_name<R>(
 /// capped just below one second, because a longer connect time would be counted as a lost SYN. The
 /// cap hides no real loss, because probes that took that long to connect are never summarized.
 fn summarized_result(us: u64) -> RowRecord {
-    RowRecord::Result { answered_us: Some(us), packets: Some(Packets::Connected(us.min(999_999))) }
+    RowRecord::Result {
+        answered_us: Some(us),
+        packets: Some(Measurement::Connected(us.min(999_999))),
+    }
 }

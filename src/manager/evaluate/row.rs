@@ -18,9 +18,8 @@ use std::time::Duration;
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
 use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods};
-use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
-use crate::model::{Rules, Versioned, Wall};
+use crate::model::{Measurement, Rules, Versioned, Wall};
 
 /// An agent's latest result for a target is considered stale after this many probe intervals.
 const STALE_INTERVALS: u32 = 3;
@@ -37,7 +36,7 @@ const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 pub enum RowRecord {
     /// A probe result. `answered_us` is the latency in microseconds, or `None` if the probe failed.
     /// `packets` is the measurement from which packet loss is estimated, if the probe provides one.
-    Result { answered_us: Option<u64>, packets: Option<Packets> },
+    Result { answered_us: Option<u64>, packets: Option<Measurement> },
     /// The agent could not determine whether the target is up.
     Unknown,
     /// Probing started, with the given `interval` between probes. `resumed` is true if the agent is

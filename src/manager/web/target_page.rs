@@ -43,7 +43,7 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
     let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
     page.add_live_element("n", "card n", "ul", &tiles);
 
-    if !target.kind.is_heartbeat() {
+    if target.kind.measures_latency() {
         let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
         let caption =
             format!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
@@ -135,7 +135,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
         uptime_tile(view, name, &title, days)
     });
 
-    if status.address.kind.is_heartbeat() {
+    if !status.address.kind.measures_latency() {
         return [day, week, month, String::new(), String::new()];
     }
     let mut loss = match status.loss.short_percent() {

@@ -60,7 +60,7 @@ const CAPABILITIES: &[Capability] = &[
     },
     Capability {
         word: "heartbeat",
-        is_needed_by: |target| target.kind.is_heartbeat(),
+        is_needed_by: |target| matches!(target.kind, CheckKind::Heartbeat(_)),
         downgrade: |_| None,
         caveat: None,
     },

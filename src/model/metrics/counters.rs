@@ -55,8 +55,7 @@ impl Tally {
             }
         }
         self.late_us = self.late_us.saturating_add(sample.late_us);
-        self.retransmits += u64::from(sample.is_syn_retransmitted());
-        self.retransmits += u64::from(sample.lost_datagrams().unwrap_or(0));
+        self.retransmits += u64::from(sample.retransmissions());
         self.last_ms = self.last_ms.max(sample.at.0);
     }
 

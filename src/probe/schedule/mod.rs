@@ -209,13 +209,11 @@ impl Schedule {
     }
 
     /// Returns when the next probe is due, if it is due soon enough to be started early at `now`.
-    ///
-    /// Heartbeats never start early, because their probes test whether a deadline has passed.
     pub(crate) fn imminent_at(&self, now: Mono) -> Option<Mono> {
         let Reverse((due, index)) = *self.due.peek()?;
         let target = &self.slots[index].as_ref()?.target;
         let ahead_max = AHEAD_MAX.min(target.interval / AHEAD_DIVISOR);
-        (!target.kind.is_heartbeat() && due <= now.after(ahead_max)).then_some(due)
+        (!target.kind.reads_local_state() && due <= now.after(ahead_max)).then_some(due)
     }
 
     /// Returns the two earliest due times, in order. This takes `&mut self` because the heap's

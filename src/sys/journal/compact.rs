@@ -25,7 +25,7 @@ use crate::model::record::{
     self, Body, GapReason, Record, SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX,
     SeqSpan, TargetSummary,
 };
-use crate::model::{Name, Sample, Wall};
+use crate::model::{Measurement, Name, Sample, Wall};
 use crate::sys::files::{self, disk};
 use crate::sys::log;
 
@@ -162,8 +162,8 @@ impl<'u> Compactor<'u> {
             Ok(Body::Result(sample)) => {
                 // Don't summarise the first ping or DNS reply after a failure. The manager needs to
                 // see that reply to count the preceding unanswered requests as lost packets.
-                let reveals_loss =
-                    sample.lost_datagrams().is_some() && self.failing.contains(&sample.target);
+                let is_reply = matches!(sample.measurement(), Some(Measurement::Answered(_)));
+                let reveals_loss = is_reply && self.failing.contains(&sample.target);
                 self.track_failure(&sample);
                 if is_plain(&sample) && !reveals_loss && !is_in_flight {
                     self.add_plain_result(span.seq, &sample);

@@ -399,7 +399,7 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                     outcome.renamed.push(format!("{} is {}", quoted(typed), target.name));
                     target.comment = Some(truncate(typed, TYPED_NAME_BYTES_MAX).to_string());
                 }
-                if target.kind.is_heartbeat() {
+                if target.kind.has_check_in_url() {
                     outcome.heartbeats.push(target.name.clone());
                 }
                 if target.has_credentials() && is_left_to_manager(fleet, &target) {
@@ -505,7 +505,7 @@ fn new_target(
         return Err(SkipReason::Unparsable(expected.to_string()));
     }
     let mut names = names::candidates(row, &address);
-    let is_named = row.is_named || address.kind.is_heartbeat();
+    let is_named = row.is_named || !address.kind.uses_network();
     if let Some(group) = &row.group {
         // Devices at different locations often have the same name. If the name is already taken
         // outside this group, prefix it with the group's name.

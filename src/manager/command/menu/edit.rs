@@ -225,7 +225,7 @@ impl Menu<'_> {
 
             let changed_alert = fleet.alerts.iter().find(|rule| !before.alerts.contains(rule));
             let offer_test = changed_alert.map(|rule| offer_test(&rule.name));
-            let heartbeats = fleet.targets.iter().filter(|target| target.kind.is_heartbeat());
+            let heartbeats = fleet.targets.iter().filter(|target| target.kind.has_check_in_url());
             editor.new_heartbeats = heartbeats
                 .filter(|target| before.target(&target.name).is_none())
                 .cloned()

@@ -11,7 +11,7 @@ impl FleetTarget {
     /// Returns the target's settings, filling in any unset ones from `defaults`. A heartbeat uses
     /// fixed settings instead, so that a single result is enough to change its state.
     pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
-        if !self.kind.is_heartbeat() {
+        if self.kind.has_probe_settings() {
             return self.settings.or(defaults);
         }
         Settings {
@@ -48,7 +48,7 @@ pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat
 /// in an agent's `anchors` (the targets that test its uplink).
 pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
     for (index, target) in fleet.targets.iter().enumerate() {
-        if !target.kind.is_heartbeat() {
+        if !target.kind.has_check_in_url() {
             continue;
         }
         let name = &target.name;

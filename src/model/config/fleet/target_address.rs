@@ -145,7 +145,7 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
     };
     match parse_address(host) {
         Ok((address, exchange)) if address.endpoint.port == port => Ok((address, exchange)),
-        Ok((address, _)) if address.kind == CheckKind::Ping || address.kind.is_heartbeat() => {
+        Ok((address, _)) if !address.kind.has_port() => {
             Err(format!("expected no port after {address}"))
         }
         Ok((address, _)) => {

@@ -72,7 +72,7 @@ impl FleetTarget {
 
 impl Entry for FleetTarget {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let has_period = self.kind.is_heartbeat() || keys.given("heartbeat").is_some();
+        let has_period = self.kind.heartbeat().is_some() || keys.given("heartbeat").is_some();
         keys.require(if has_period { &["name", "heartbeat"] } else { &["name", "address"] });
         let name_expected = "a name in quotes";
         keys.describe("the target's name");
@@ -120,7 +120,7 @@ impl Entry for FleetTarget {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        if self.kind.is_heartbeat() {
+        if !self.kind.has_probe_settings() {
             // Skip the remaining checks, which only apply to keys that a heartbeat can't have. Any
             // such keys have already been reported as unknown.
             return;

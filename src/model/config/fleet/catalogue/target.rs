@@ -136,8 +136,9 @@ impl CatalogueTarget {
         (&state.address, state.traits.want)
     }
 
-    pub fn is_heartbeat_at(&self, at: Wall) -> bool {
-        self.version_at(at).state.traits.is_heartbeat
+    /// Returns whether the target's check at the time `at` depended on the agent's network.
+    pub fn used_network_at(&self, at: Wall) -> bool {
+        !self.version_at(at).state.traits.is_heartbeat
     }
 
     /// Returns the name and group that the fleet file gave the target at the time `at`.
