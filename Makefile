@@ -21,7 +21,7 @@ TARGET     ?= $(shell uname -m)-unknown-linux-musl
 ARCH       ?= $(shell dpkg --print-architecture 2>/dev/null)
 TO = $(DESTDIR)$(PREFIX)
 
-.PHONY: help build programs run-server run-agent run-manager demo drill test crypto check suite suites bench install uninstall static deb agent manager dist clean
+.PHONY: help build programs run-server run-agent run-manager demo drill test crypto stale check suite suites bench install uninstall static deb agent manager dist clean
 
 # BSD make runs this rule first, and GNU make ignores it.
 .BEGIN:
@@ -61,17 +61,30 @@ drill: build ## stops a test target and an agent, and times each alert; ARGS=MS 
 MEMORY = $(shell grep -q ' /dev/shm [^ ]* [^ ]*noexec' /proc/mounts 2>/dev/null || \
     df -Pk /dev/shm 2>/dev/null | awk '$$6 == "/dev/shm" && $$4 > 1048576 { print $$6 }')
 
-TESTS = $(if $(MEMORY),TMPDIR=$(MEMORY)) TCPMON_BINS=$(RELEASE) RUST_TEST_THREADS=8 $(CARGO) test
-test: build ## runs all tests that need only Rust; ARGS= selects some
-	$(TESTS) --profile torture --lib -- $(ARGS)
-	$(TESTS) --test it -- $(ARGS)
+TESTS = $(if $(MEMORY),TMPDIR=$(MEMORY)) RUST_TEST_THREADS=8 $(CARGO) test
+LIBRARY_TESTS = $(TESTS) --profile unit --lib
+PROGRAM_TESTS = $(TESTS) --profile integration --test it
+
+# The programs' tests mostly wait, so the library's tests are built meanwhile. Unlike a background job, a pipeline ends
+# with Ctrl-C. It ignores a failure of that build, which the next command then reports.
+test: ## runs all tests that need only Rust; ARGS= selects some
+	$(if $(ARGS),{ $(LIBRARY_TESTS) -- --list && $(PROGRAM_TESTS) -- --list; } | sh tests/filters.sh check $(ARGS))
+	nice $(CARGO) test --profile unit --lib --no-run --quiet | $(PROGRAM_TESTS) -- $(ARGS)
+	$(LIBRARY_TESTS) -- $(ARGS)
 	$(if $(ARGS),,$(MAKE) --no-print-directory crypto)
 
 # Tests the cryptography again with the optimisation level of the small builds.
 crypto:
 	@mkdir -p target
 	rustc --edition 2024 --test -C opt-level=z -A warnings -o target/crypto src/base/crypto/mod.rs
+	target/crypto --list | sh tests/filters.sh check $(ARGS)
 	target/crypto --quiet $(ARGS)
+
+stale: ## checks that the test filters and paths in all suites still match
+	@mkdir -p target
+	$(LIBRARY_TESTS) -- --list >target/library-tests.txt
+	$(PROGRAM_TESTS) -- --list >target/program-tests.txt
+	sh tests/stale.sh target/library-tests.txt target/program-tests.txt
 
 check: ## checks format, lints, docs and the rules of docs/inside/style.md
 	$(CARGO) fmt --check

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Restarts Alertmanager just after a recovery, and checks that its receivers are still notified
 # Needs: curl python3 prometheus-alertmanager
-# For: src/model/alert/mod.rs src/net/delivery src/manager/alerts
+# For: src/model/alert src/net/delivery src/manager/alerts
 # Alertmanager keeps alerts in memory and persists only its notification log, so the manager resends a resolved alert,
 # first after five minutes. All programs run on loopback with private files.
 set -eu

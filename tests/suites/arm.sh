@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs tests and programs on emulated 32-bit ARM, also past the end of 32-bit time in 2038, and programs on MIPS
 # Needs: qemu-user-static qemu-user gcc-arm-linux-gnueabihf libc6-dev-armhf-cross libfaketime
-# For: src/sys/clock src/sys/clock/mod.rs src/sys/files src/base/crypto src/sys/journal
+# For: src/sys/clock src/sys/files src/base/crypto src/sys/journal
 # The suite `static` tests 64-bit ARM.
 set -eu
 
@@ -93,7 +93,8 @@ built=$(sh docs/packaging/cross.sh armhf static)
 past_2038 "$built"
 # Only these modules depend on the word size. The others are skipped because emulation is slow.
 # Without optimisation, the tests have over 16 MiB of code. At that size, static programs crash in glibc's startup code.
-CARGO_PROFILE_TEST_OPT_LEVEL=1 CARGO_PROFILE_TEST_DEBUG=false TCPMON_CASES=2000 sh docs/packaging/cross.sh armhf static test --lib -- \
+CARGO_PROFILE_TEST_OPT_LEVEL=1 CARGO_PROFILE_TEST_DEBUG=false TCPMON_CASES=2000 \
+    sh tests/filters.sh run sh docs/packaging/cross.sh armhf static test --lib -- \
     crc32:: crypto:: files:: journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
     --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip compact::tests::whatever_is_thinned \
     --skip tls::tests::missing_or_changed_bytes

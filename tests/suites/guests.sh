@@ -1,7 +1,7 @@
 #!/bin/sh
 # Probes real servers and reports the side effects: error counters, bans and log messages
 # Needs: root namespaces mounts openssh-server mariadb-server postgresql postfix dovecot-imapd dovecot-pop3d vsftpd redis-server nginx-light apache2 haproxy memcached mosquitto slapd samba smbclient cups-daemon cups-server-common fail2ban busybox curl openssl iproute2 debootstrap
-# For: src/probe src/model/script src/model/script/mod.rs src/probe/tcp/script_runner src/probe/tcp/script_runner/mod.rs src/net/tls
+# For: src/probe src/model/script src/net/tls
 # By default each target is probed 300 times, which takes 15 minutes; ARGS=PROBES sets a smaller count. The servers use
 # Debian's default settings and log levels, in namespaces with disposable copies of /etc and /var. MySQL 9 and OpenSSH
 # 10 come from Debian unstable and are cached next to the programs.

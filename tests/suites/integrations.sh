@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests metrics, probes and exports with Prometheus, blackbox_exporter, check_tcp and two databases
 # Needs: curl openssl python3 prometheus prometheus-blackbox-exporter monitoring-plugins-basic influxdb victoria-metrics
-# For: src/agent/plugin src/agent/http.rs src/net/delivery src/manager/exporter.rs src/model/metrics src/model/metrics/mod.rs docs/integrations
+# For: src/agent/plugin src/agent/http.rs src/net/delivery src/manager/exporter.rs src/model/metrics docs/integrations
 # All programs run on loopback with private files. promtool checks the metrics, rules and example configuration, and
 # Prometheus uses them. The agent must produce the same probe metrics as blackbox_exporter and the same results as
 # check_tcp. prometheus.py runs a fleet with failures. Each database is stopped temporarily and must still receive all

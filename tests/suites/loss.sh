@@ -1,7 +1,7 @@
 #!/bin/sh
 # Drops SYN packets: losing one in three must cause no failure, and losing all must cause an outage
 # Needs: root namespaces iproute2 nftables
-# For: src/net src/probe src/probe/schedule src/probe/schedule/mod.rs
+# For: src/net src/probe
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Joins an agent behind NAT with an invitation, and disconnects its link twice
 # Needs: root namespaces iproute2 nftables
-# For: src/net/link/channel.rs src/net src/net/link/protocol src/manager/collect
+# For: src/net src/manager/collect
 # It takes a minute and a half. Without python3, it does not check that the traffic is encrypted.
 set -eu
 

@@ -51,5 +51,5 @@ for case in json.load(open(sys.argv[1]))["testcases"]:
     lists = [",".join(map(der, certificates)) for certificates in (chain, case["trusted_certs"])]
     print(name, "good" if is_good else "bad", case["expected_peer_name"]["value"], at, *lists)
 PYTHON
-TCPMON_PATHS=$cases cargo test --lib -- tls::path
+TCPMON_PATHS=$cases sh tests/filters.sh run cargo test --lib -- tls::path
 echo "paths: $(wc -l <"$cases") cases judged"

@@ -100,4 +100,5 @@ echo "ok: a CA in the machine's root store is trusted"
 
 cd "$project"
 # The skipped tests need file modes, which only Unix has, or change the clock of Linux programs.
-TCPMON_BINS=$bins RUST_TEST_THREADS=1 cargo test --test it -- --skip silence::a_manager_is_asked --skip account::clocks "$@"
+TCPMON_BINS=$bins RUST_TEST_THREADS=1 \
+    sh tests/filters.sh run cargo test --test it -- --skip silence::a_manager_is_asked --skip account::clocks "$@"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs agents and managers on small hosts: full or late-mounted disks, power cuts, low memory and a minimal root
 # Needs: root mounts python3 mount busybox btrfs-progs e2fsprogs
-# For: src/agent/spool src/agent/spool/mod.rs src/sys/files src/sys/journal src/manager/store
+# For: src/agent/spool src/sys/files src/sys/journal src/manager/store
 set -eu
 
 cd "$(dirname "$0")/../.."

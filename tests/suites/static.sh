@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the static programs of the archives: size, contents, and how they look up names
 # Needs: namespaces dnsmasq-base iproute2 binutils qemu-user-static gcc-arm-linux-gnueabihf libc6-dev-armhf-cross
-# For: Cargo.toml docs/packaging src/net/resolve src/net/resolve/mod.rs
+# For: Cargo.toml docs/packaging src/net/resolve
 # Programs for other machines run under qemu-user. A network namespace has its own hosts file and DNS server.
 set -eu
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Cuts an agent's uplink: this must cause one alert, and none about targets
 # Needs: root namespaces iproute2 nftables
-# For: src/agent src/manager/board src/manager/evaluate src/probe/schedule src/probe/schedule/mod.rs
+# For: src/agent src/manager/board src/manager/evaluate src/probe/schedule
 set -eu
 
 cd "$(dirname "$0")/../.."
