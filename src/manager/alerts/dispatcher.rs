@@ -177,7 +177,7 @@ impl Running {
         let rule = receiver.rule.clone();
         let mut notices = Vec::new();
         if let Some(message) = receiver.begin_attempt(now) {
-            let attempt = receiver.add_to_threads(message);
+            let attempt = receiver.state.add_to_threads(message);
             drop(receiver);
             let result = send(&rule, &attempt);
             let mut receiver = lock(&self.receiver);

@@ -3,7 +3,7 @@
 //! No outcome disables a receiver permanently. A receiver that rejects every message is still
 //! retried hourly, and immediately after a successful `alert test`.
 
-use super::{ATTEMPT_RUNNING, RETRY_MAX, RETRY_MIN, Receiver};
+use super::{Delivery, RETRY_MAX, RETRY_MIN, Receiver};
 use crate::base::units::format_age;
 use crate::model::Wall;
 use crate::model::alert::{Condition, DeliveryMethod, TimedCondition};
@@ -30,7 +30,7 @@ impl Receiver {
     /// `None` if they fail for a reason that may be temporary.
     pub fn fact(&self) -> (Option<TimedCondition>, String) {
         let Some((since, error)) = self.failure() else {
-            let since = self.state.delivered_at.unwrap_or_default().max(self.repaired_at);
+            let since = self.state.delivered_at.max(self.repaired_at).unwrap_or_default();
             return (Some(Condition::Fine.since(since)), String::new());
         };
         let is_permanent = self.is_rejecting || self.disabled.is_some();
@@ -41,9 +41,8 @@ impl Receiver {
     /// enables it otherwise. Returns a line to log if the problem is new.
     pub(crate) fn set_problem(&mut self, problem: Option<String>, now: Wall) -> Option<String> {
         let Some(problem) = problem else {
-            // `Wall(0)` means that the receiver is being enabled for the first time.
-            if self.disabled.take().is_some() || self.repaired_at == Wall(0) {
-                self.repaired_at = now;
+            if self.disabled.take().is_some() || self.repaired_at.is_none() {
+                self.repaired_at = Some(now);
             }
             return None;
         };
@@ -64,11 +63,12 @@ impl Receiver {
     ) -> Option<String> {
         self.save_at = Some(now);
         self.state.not_before = None;
+        self.delivery = Delivery::Idle;
         let Err(DeliveryError { error, retry }) = result else {
             self.state.delivered += 1;
             self.state.delivered_at = Some(now);
-            self.record_latest(now);
-            self.mark_delivered();
+            self.state.record_latest(now);
+            self.state.mark_delivered(&self.rule);
             return self.clear_failure(now);
         };
 
@@ -78,16 +78,17 @@ impl Receiver {
         let since = previous_failure.as_ref().map_or(now, |(since, _)| *since);
         let text = match retry {
             Retry::After(pause) => {
-                self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
+                let until = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
+                self.retry_at(until);
                 if !pause.is_zero() {
-                    self.state.not_before = Some(self.try_at);
+                    self.state.not_before = Some(until);
                 }
                 error.to_string()
             }
             // Resending the same message would fail again, so give up on it. Mark it as delivered
             // to prevent further attempts.
             Retry::Shorter | Retry::SkipMessage => {
-                self.mark_delivered();
+                self.state.mark_delivered(&self.rule);
                 self.is_failure_past = true;
                 // For e-mail, assume that later messages will be rejected too, because the cause is
                 // usually a bad address.
@@ -95,7 +96,7 @@ impl Receiver {
                 format!("{error}: the message was rejected permanently")
             }
             Retry::Hourly => {
-                self.try_at = now.after(HOURLY);
+                self.retry_at(now.after(HOURLY));
                 self.is_rejecting = true;
                 describe_rejection(&error.to_string())
             }
@@ -104,6 +105,13 @@ impl Receiver {
         let log_line = should_log.then(|| format!("alert {}: {text}", self.rule.name));
         self.state.failing = Some((since, text));
         log_line
+    }
+
+    /// Schedules another attempt, unless the message has been dropped in the meantime.
+    fn retry_at(&mut self, until: Wall) {
+        if self.state.in_flight.is_some() {
+            self.delivery = Delivery::Waiting { until };
+        }
     }
 
     /// Records which recipients the mail server refused when it accepted a message. Returns a log
@@ -156,7 +164,7 @@ impl Receiver {
             _ => return Vec::new(),
         };
         self.is_rejecting |= failure.retry == Retry::Hourly;
-        self.is_failure_past |= self.state.in_flight.is_none();
+        self.is_failure_past |= self.delivery == Delivery::Idle;
         let since = self.state.failing.as_ref().map_or(now, |(since, _)| *since);
         let log_line = format!("alert {}: {text}", self.rule.name);
         self.state.failing = Some((since, text));
@@ -169,14 +177,12 @@ impl Receiver {
     ///
     /// Returns a line to log if the receiver has recovered.
     fn resume(&mut self, now: Wall) -> Option<String> {
-        if self.state.in_flight.is_none() {
-            return self.clear_failure(now);
+        match self.delivery {
+            Delivery::Idle => {}
+            Delivery::Waiting { .. } if self.is_rejecting => self.retry_at(now),
+            Delivery::Waiting { .. } | Delivery::Sending => return None,
         }
-        if self.is_rejecting && self.try_at != ATTEMPT_RUNNING {
-            self.try_at = now;
-            return self.clear_failure(now);
-        }
-        None
+        self.clear_failure(now)
     }
 
     /// Marks the receiver as working. Returns a line to log if it was failing.
@@ -184,7 +190,7 @@ impl Receiver {
         self.is_rejecting = false;
         self.is_failure_past = false;
         let (since, _) = self.state.failing.take()?;
-        self.repaired_at = now;
+        self.repaired_at = Some(now);
         Some(format!("alert {}: delivered after {}", self.rule.name, format_age(now.since(since))))
     }
 
@@ -199,7 +205,7 @@ impl Receiver {
     /// Returns `None` if there is nothing to resend, the receiver is disabled, or another message
     /// is in flight.
     pub(crate) fn deferred_at(&self) -> Option<Wall> {
-        if self.disabled.is_some() || self.state.in_flight.is_some() {
+        if self.disabled.is_some() || self.delivery != Delivery::Idle {
             return None;
         }
         self.state.recipients.as_ref()?.next_at()

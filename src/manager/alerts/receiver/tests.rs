@@ -1,13 +1,14 @@
 //! Scripted tests: each changes the states of targets and agents and lists the expected alerts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
 use crate::base::error::Error;
 use crate::base::json::{self, Field};
-use crate::model::alert::PayloadFormat;
-use crate::model::config::{KeyRule, parse_fleet};
-use crate::net::delivery::{Receipt, RefusedRecipient};
+use crate::manager::board::{BlindSpot, Visibility};
+use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
+use crate::model::config::{Catalogue, KeyRule, parse_fleet};
+use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, Retry};
 
 fn name(text: &str) -> Name {
@@ -764,7 +765,7 @@ impl Play {
         self.second = second;
         self.receiver.observe(&self.world, &name("host"), now, || format!("{second:016}"));
         let message = self.receiver.begin_attempt(now).unwrap();
-        let attempt = self.receiver.add_to_threads(message);
+        let attempt = self.receiver.state.add_to_threads(message);
         self.notices.extend(self.receiver.record_receipt(&attempt, receipt, now));
         self.receiver.record_attempt(Ok(()), now);
         attempt

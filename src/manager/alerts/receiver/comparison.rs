@@ -1,0 +1,336 @@
+//! Compares the current state of the fleet with what one receiver has been told, to find the events
+//! of its next message.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::state::{Notified, ReceiverState};
+use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
+use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
+use crate::manager::evaluate::blindness::Blindness;
+use crate::model::alert::{
+    AlertEvent, AlertRule, Change, Condition, EventKind, Subject, TimedCondition,
+};
+use crate::model::config::Selection;
+use crate::model::{Name, Wall};
+
+/// A read-only view of what a receiver is subscribed to and what it already knows.
+pub(super) struct Comparison<'r> {
+    pub rule: &'r AlertRule,
+    pub part: &'r Selection,
+    pub state: &'r ReceiverState,
+}
+
+impl Comparison<'_> {
+    /// Returns the changes to report to the receiver. Considers every target, agent or other
+    /// subject that has a problem now, or had one when it was last reported to this receiver.
+    /// `finished_outages` holds the outages that have ended but have not been reported yet.
+    pub(super) fn differences(
+        &self,
+        source: &impl AlertSource,
+        finished_outages: &[AlertEvent],
+        now: Wall,
+    ) -> Vec<Change> {
+        let mut subjects: BTreeSet<Subject> = source.failing().into_iter().collect();
+        // If this receiver is itself failing, don't notify it about the failures of other
+        // receivers.
+        let is_failing = self.state.failing.is_some();
+        subjects.retain(|subject| {
+            self.concerns(subject) && !(is_failing && matches!(subject, Subject::Receiver(_)))
+        });
+        subjects.extend(self.state.notified.keys().cloned());
+        // Skip the `Coverage` subjects, which report that an agent can't check some targets. Their
+        // state is specific to each receiver, so `coverage_changes` handles them separately.
+        subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
+        let mut changes = Vec::new();
+        for subject in subjects {
+            let last_outage = finished_outages.iter().rfind(|outage| outage.subject == subject);
+            changes.extend(self.difference(source, last_outage, subject, now));
+        }
+        changes
+    }
+
+    /// Returns the change to report for `subject`, if any.
+    ///
+    /// `last_outage` is the recovery event of the subject's most recent finished outage. Its
+    /// `was.since` and `is.since` fields give the start and the end of that outage.
+    fn difference(
+        &self,
+        source: &impl AlertSource,
+        last_outage: Option<&AlertEvent>,
+        subject: Subject,
+        now: Wall,
+    ) -> Option<Change> {
+        let is = self.wanted_condition(source, &subject)?;
+        let notified = self.last_certain_notification(&subject, is, now);
+        // Use `last_outage` only if the last notification to this receiver said that the target was
+        // down, and `last_outage` ended after the start time given in that notification.
+        let knows_outage = notified.condition == Condition::Down;
+        let reported_outage =
+            last_outage.filter(|outage| knows_outage && outage.is.since > notified.since);
+        let (was, is) = match reported_outage {
+            // The target or agent is healthy now, so report the end of `outage` as its recovery. If
+            // it failed again after `outage`, that failure was too short to count as an outage,
+            // because `outage` is the most recent one.
+            Some(outage) if is.is_fine() => (outage.was, outage.is),
+            // Report a new outage, because the target has recovered and failed again since it was
+            // last reported as down.
+            Some(outage) if is.condition == Condition::Down => (outage.is, is),
+            Some(outage) => (outage.was, is),
+            None if self.is_news(notified, is, now) => (notified.timed(), is),
+            None => return None,
+        };
+        Some(Change::new(subject, was, is))
+    }
+
+    /// Returns the last notification about `subject` (such as a target or agent) that can be
+    /// assumed to have reached the receiver. `is` is the subject's current condition.
+    ///
+    /// If the last notification reported that same condition but may have been lost, this returns a
+    /// `Fine` notification instead, so that an ongoing problem is reported again.
+    fn last_certain_notification(
+        &self,
+        subject: &Subject,
+        is: TimedCondition,
+        now: Wall,
+    ) -> Notified {
+        let known = self.state.notified.get(subject).copied();
+        let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
+        known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
+    }
+
+    /// Returns whether the receiver should be notified. This is the case if the current condition
+    /// (`is`) differs from the last reported one (`known`), if a certificate has crossed a warning
+    /// threshold, or if a reminder is due.
+    fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
+        // Don't notify about a removed target or agent unless it had an ongoing problem.
+        if known.timed().is_fine() && is.condition == Condition::Gone {
+            return false;
+        }
+        let reminds = self.rule.reminder().is_some_and(|repeat| now.since(known.at) >= repeat);
+        is.differs_from(known.timed()) || reminds
+    }
+
+    /// Returns the condition to report to this receiver for `subject`, or `None` if there is
+    /// nothing to report yet.
+    ///
+    /// A slow target counts as up unless the receiver subscribes to `slow`.
+    ///
+    /// A flapping target can have the condition `Down` even while it is responding, because its
+    /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
+    /// receiver was already told that it is down. In that case, the result is `None`.
+    fn wanted_condition(
+        &self,
+        source: &impl AlertSource,
+        subject: &Subject,
+    ) -> Option<TimedCondition> {
+        let current = source.fact(subject)?;
+        let condition = match current.condition {
+            _ if !self.concerns(subject) => Condition::Gone,
+            _ if self.visible_trouble(source, subject, current) == VisibleTrouble::Unaffected => {
+                Condition::Fine
+            }
+            Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
+            Condition::Down if !source.is_responding(subject) => Condition::Down,
+            Condition::Down if self.state.reported_condition(subject) == Condition::Down => {
+                return None;
+            }
+            Condition::Down => Condition::Flapping,
+            other => other,
+        };
+        Some(condition.since(current.since))
+    }
+
+    /// If `subject` is an agent with a problem, returns the details of that problem that this
+    /// receiver is allowed to see.
+    fn visible_trouble(
+        &self,
+        source: &impl AlertSource,
+        subject: &Subject,
+        is: TimedCondition,
+    ) -> VisibleTrouble {
+        match subject {
+            Subject::Agent(agent) if is.condition == Condition::Trouble => {
+                source.visible_trouble(agent, &self.part)
+            }
+            _ => VisibleTrouble::All,
+        }
+    }
+
+    /// Returns the outages that have ended but have not been reported to this receiver yet.
+    ///
+    /// An outage shorter than `group_wait` is included only if its start was reported. A new
+    /// receiver skips all outages that ended before it was added.
+    pub(super) fn unreported_outages(&self, source: &impl AlertSource) -> Vec<AlertEvent> {
+        let mut outages = source
+            .finished_outages_after(self.state.ended_notified.unwrap_or(source.last_outage_no()));
+        outages.retain(|outage| {
+            let is_long = outage.lasted() >= Some(self.rule.group_wait);
+            let span = outage.was.since..outage.is.since;
+            let notified = self.state.notified.get(&outage.subject);
+            let was_start_reported = notified.is_some_and(|notified| {
+                notified.condition == Condition::Down && span.contains(&notified.since)
+            });
+            (is_long || was_start_reported)
+                && self.wants(EventKind::Down)
+                && self.concerns(&outage.subject)
+        });
+        outages
+    }
+
+    /// Returns the targets that an agent can't check, limited to those that the receiver is
+    /// subscribed to. A target is omitted if another alert already explains the problem. The name
+    /// of an agent that the receiver may not see is replaced by `other_agents`.
+    pub(super) fn blind_spots<'f>(
+        &self,
+        source: &'f impl AlertSource,
+        other_agents: &'f Name,
+    ) -> Vec<BlindSpot<'f>> {
+        if !self.wants(EventKind::Agent) {
+            return Vec::new();
+        }
+        let mut spots = source.blind_spots();
+        spots.retain_mut(|spot| {
+            let may_see_agent = self.part.has_agent(spot.agent);
+            if !may_see_agent {
+                spot.agent = other_agents;
+            }
+            let is_explained = match spot.cause {
+                // Some agents see the target down, but too few for a quorum. Don't alert about that
+                // if this receiver has already been told that the target is down.
+                Blindness::NoQuorum => {
+                    self.state.reported_condition(&Subject::Target(spot.target.clone()))
+                        == Condition::Down
+                }
+                _ => may_see_agent && spot.is_explained,
+            };
+            self.part.has_target(spot.target) && !is_explained
+        });
+        spots
+    }
+
+    pub(super) fn visibility(&self, source: &impl AlertSource, target: &Name) -> Visibility {
+        let is_wanted = self.wants(EventKind::Agent) && self.part.has_target(target);
+        if is_wanted { source.visibility(target) } else { Visibility::Removed }
+    }
+
+    /// Returns the alerts and reminders that are due because an agent can't check some of its
+    /// targets, or can check them again. Each alert is paired with its message text.
+    pub(super) fn coverage_changes(
+        &self,
+        review: &Review,
+        observer: &Observer<'_>,
+    ) -> Vec<(Change, String)> {
+        let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
+        for subject in self.state.notified.keys() {
+            if let Subject::Coverage(agent) = subject {
+                agents.insert(agent);
+            }
+        }
+        let nothing_open = AgentReview::default();
+        let mut changes = Vec::new();
+        for agent in agents {
+            let review = review.agents.get(agent).unwrap_or(&nothing_open);
+            let Some(current) = review.condition(observer) else { continue };
+            let subject = Subject::Coverage(agent.clone());
+            let notified = self.last_certain_notification(&subject, current, observer.now);
+            if review.has_news() || self.is_news(notified, current, observer.now) {
+                changes.push((
+                    Change::new(subject, notified.timed(), current),
+                    review.text(agent, observer),
+                ));
+            }
+        }
+        changes
+    }
+
+    /// Selects the events for the next alert message: first the state changes, in order of
+    /// severity, then any reminders, and finally the outages that have ended.
+    ///
+    /// Changes that the receiver is not subscribed to are returned separately. An
+    /// entry in `texts` replaces the default description of the events about that subject. Agents
+    /// and targets that the receiver may not see are removed from the events.
+    pub(super) fn pick_events(
+        &self,
+        source: &impl AlertSource,
+        mut differences: Vec<Change>,
+        texts: &HashMap<Subject, String>,
+        mut finished_outages: Vec<AlertEvent>,
+    ) -> (Vec<AlertEvent>, Vec<Change>) {
+        // Sort new events before reminders.
+        differences.sort_by_key(|change| {
+            (change.was.condition == change.is.condition, change.is.condition)
+        });
+        let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
+        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) = differences
+            .into_iter()
+            .partition(|change| self.wants(change.on) || closes_incident(change));
+        // Limit the number of state changes in this message. The rest go into the next one.
+        wanted.truncate(self.rule.events_max());
+        let mut events: Vec<AlertEvent> =
+            wanted.into_iter().map(|change| source.event(change)).collect();
+        let all_outages = finished_outages.clone();
+        finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
+        events.extend(finished_outages);
+        for event in &mut events {
+            if let Some(text) = texts.get(&event.subject) {
+                event.text.clone_from(text);
+            }
+            if let VisibleTrouble::Restricted(text) =
+                self.visible_trouble(source, &event.subject, event.is)
+            {
+                event.text = text;
+            }
+            event.agents.retain(|view| self.part.has_agent(&view.name));
+            event.text = self.part.redact(&event.text, |name| {
+                name != event.subject.name() && source.has_target(name)
+            });
+        }
+        (events, unwanted)
+    }
+
+    /// Returns whether the finished `outage` needs its own entry in the message, because the
+    /// receiver would otherwise not learn of it. `events` holds the message's other events, and
+    /// `finished_outages` holds all finished outages that are still unreported.
+    fn needs_own_entry(
+        &self,
+        outage: &AlertEvent,
+        finished_outages: &[AlertEvent],
+        events: &[AlertEvent],
+    ) -> bool {
+        if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
+            // The message already has an event about the same target or agent. Give `outage` its
+            // own entry only if that event is about a different condition or a later outage.
+            return event.was.condition != outage.was.condition || outage.began() < event.began();
+        }
+        let Some(notified) = self.state.notified.get(&outage.subject) else { return true };
+        // If the receiver was told that the latest outage began, it will get a normal recovery
+        // event. In that case, don't add a separate entry for that outage or for any earlier one.
+        let last = finished_outages
+            .iter()
+            .rfind(|other| other.subject == outage.subject)
+            .unwrap_or(outage);
+        let knows_outage = notified.condition == Condition::Down && !notified.unsure;
+        !knows_outage || notified.at < last.began()
+    }
+
+    fn wants(&self, on: EventKind) -> bool {
+        self.rule.on.contains(&on)
+    }
+
+    /// Returns whether the receiver is subscribed to events about `subject`.
+    pub(super) fn concerns(&self, subject: &Subject) -> bool {
+        match subject {
+            Subject::Certificate(_) if !self.wants(EventKind::Certificate) => false,
+            Subject::Locations(_) if !self.wants(EventKind::Partly) => false,
+            Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name) => {
+                self.part.has_target(name)
+            }
+            Subject::Agent(name) => self.wants(EventKind::Agent) && self.part.has_agent(name),
+            Subject::Receiver(_) | Subject::Export(_) => {
+                self.wants(EventKind::Agent) && *self.part == Selection::default()
+            }
+            Subject::Coverage(_) => self.wants(EventKind::Agent),
+            Subject::Manager(_) => self.wants(EventKind::Alive),
+        }
+    }
+}

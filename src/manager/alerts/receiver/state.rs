@@ -1,0 +1,314 @@
+//! What a receiver has been told, and the message that is on its way. This state is saved to disk.
+
+use std::collections::BTreeMap;
+
+use super::recipients::Recipients;
+use crate::base::json::object_fields;
+use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
+use crate::model::alert::{
+    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, Subject, TimedCondition,
+};
+use crate::model::config::Catalogue;
+use crate::model::{Name, Wall};
+use crate::net::delivery::Attempt;
+
+/// Maximum number of targets for which the last reported condition is remembered.
+const LATEST_MAX: usize = 200;
+/// Maximum number of earlier e-mails that one message references. Mail clients use these references
+/// to show the message as a reply.
+const THREADS_MAX: usize = 20;
+
+/// A condition that was reported to a receiver, and the time of the report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Notified {
+    pub condition: Condition,
+    pub since: Wall,
+    pub at: Wall,
+    /// Whether a message was abandoned without confirmation, so that the receiver may or may not
+    /// have seen it.
+    pub(super) unsure: bool,
+    /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
+    /// it.
+    thread: Option<u64>,
+}
+
+/// The part of a receiver's state that is saved to disk.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ReceiverState {
+    /// The problems that have been reported to the receiver.
+    pub notified: BTreeMap<Subject, Notified>,
+    /// The message that has yet to be delivered. The other `_in_flight` fields are meaningful only
+    /// while there is one.
+    pub in_flight: Option<Notification>,
+    /// The sequence number of the last finished outage that was reported to the receiver.
+    pub ended_notified: Option<u64>,
+    /// The sequence number of the latest outage that had ended by the time the message in flight
+    /// was created. It is copied to `ended_notified` once that message is delivered.
+    pub ended_in_flight: Option<u64>,
+    pub delivered: u64,
+    pub delivered_at: Option<Wall>,
+    pub failing: Option<(Wall, String)>,
+    /// The earliest time for the next attempt, as requested by `Retry-After`.
+    pub not_before: Option<Wall>,
+    /// The time of the last fleet edit whose target renames have been applied to this state.
+    /// Renames in later edits have yet to be applied.
+    pub named_at: Option<Wall>,
+    /// The targets that were most recently reported to this receiver, each with its last reported
+    /// condition. The list is oldest first, and holds at most `LATEST_MAX` targets.
+    pub latest: Option<Vec<(Name, Notified)>>,
+    /// The open incidents that have been reported to the receiver. Each incident is a set of
+    /// targets that one agent can't check.
+    pub(crate) incidents: Option<Vec<Incident>>,
+    /// The value that replaces `incidents` once the pending message has been delivered.
+    pub(crate) incidents_in_flight: Option<Vec<Incident>>,
+    /// Tracks the e-mail recipients that the mail server refused. `None` if it has never refused
+    /// one.
+    pub(crate) recipients: Option<Recipients>,
+}
+
+object_fields!(Notified: condition, since, at, unsure or false, thread);
+
+impl Notified {
+    pub(super) fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
+        Notified { condition, since, at, unsure: false, thread: None }
+    }
+
+    pub(super) fn timed(self) -> TimedCondition {
+        self.condition.since(self.since)
+    }
+
+    /// Returns whether the reported problem has ended. Entries for ended problems are kept only for
+    /// receivers that need recovery messages to be repeated, such as Alertmanager.
+    fn is_over(&self) -> bool {
+        matches!(self.condition, Condition::Fine | Condition::Gone)
+    }
+}
+
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients);
+
+impl ReceiverState {
+    /// Puts `message` in flight. Once it is delivered, the receiver knows of the finished outages up
+    /// to `last_outage_no` and of the open `incidents`.
+    pub(super) fn put_in_flight(
+        &mut self,
+        message: Notification,
+        last_outage_no: Option<u64>,
+        incidents: Option<Vec<Incident>>,
+    ) {
+        self.in_flight = Some(message);
+        self.ended_in_flight = last_outage_no;
+        self.incidents_in_flight = incidents;
+    }
+
+    /// Clears the message in flight and records its contents as reported.
+    pub(super) fn mark_delivered(&mut self, rule: &AlertRule) {
+        let Some(message) = self.in_flight.take() else {
+            return;
+        };
+        self.ended_notified = self.ended_in_flight;
+        self.incidents = self.incidents_in_flight.take();
+        for (subject, reported) in self.reported(rule, &message) {
+            self.set_notified(rule, &subject, reported);
+        }
+    }
+
+    /// Abandons the message that is being sent.
+    ///
+    /// The message may or may not have arrived. For each target or other subject in it, the
+    /// receiver is therefore assumed to know the worse of two conditions: the one reported earlier
+    /// and the one in this message.
+    pub(super) fn give_up(&mut self, rule: &AlertRule) {
+        let Some(message) = self.in_flight.take() else { return };
+        for (subject, reported) in self.reported(rule, &message) {
+            if reported.condition != self.reported_condition(&subject) {
+                let previous = self.notified.get(&subject).copied();
+                // Keep the more severe of the two conditions. A more severe condition compares as
+                // less.
+                let worse = previous
+                    .filter(|previous| previous.condition < reported.condition)
+                    .unwrap_or(reported);
+                self.notified.insert(subject, Notified { unsure: true, ..worse });
+            }
+        }
+    }
+
+    /// Returns the condition that `message` reports for each target, agent or other subject in it.
+    ///
+    /// If a subject was last reported as down, an event about a finished outage counts as the
+    /// subject's recovery. This rule does not apply to services that track incidents, such as
+    /// PagerDuty.
+    fn reported(&self, rule: &AlertRule, message: &Notification) -> Vec<(Subject, Notified)> {
+        let mut reported = BTreeMap::new();
+        // An event about a past outage counts as a recovery, except for incident services such as
+        // PagerDuty. Those services are never sent such events, so their incident stays open until
+        // an explicit recovery event closes it.
+        let past_outages = message.events.iter().filter(|event| {
+            event.is_past()
+                && !rule.has_incidents()
+                && self.reported_condition(&event.subject) == Condition::Down
+        });
+        let current_events = message.events.iter().filter(|event| !event.is_past());
+        for event in past_outages.chain(current_events) {
+            let thread = self.thread_after(rule, message, &event.subject);
+            reported.insert(
+                event.subject.clone(),
+                Notified { thread, ..Notified::new(event.is, message.at) },
+            );
+        }
+        reported.into_iter().collect()
+    }
+
+    /// Returns the ID of the e-mail thread in which to send further alerts about `subject` after
+    /// `message`. If `subject` has no thread yet, `message` starts one. Returns `None` if this
+    /// receiver or subject doesn't use threads.
+    fn thread_after(
+        &self,
+        rule: &AlertRule,
+        message: &Notification,
+        subject: &Subject,
+    ) -> Option<u64> {
+        // Only e-mail has message threads. Don't use them for the manager's periodic "alive"
+        // messages, which would form one endless thread.
+        if !matches!(rule.way, DeliveryMethod::Mail(_)) || matches!(subject, Subject::Manager(_)) {
+            return None;
+        }
+        // Start a new e-mail thread if the previous message may not have arrived.
+        let known = self.notified.get(subject).filter(|known| !known.unsure);
+        known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
+    }
+
+    /// Prepares `message` for delivery as a reply to the e-mails that first reported its problems,
+    /// so that mail clients show them in one thread.
+    pub(crate) fn add_to_threads(&self, message: Notification) -> Attempt {
+        let mut replies_to = Vec::new();
+        for event in &message.events {
+            let thread = self.notified.get(&event.subject).and_then(|known| known.thread);
+            let Some(id) = thread.map(|id| format!("{id:016x}")) else { continue };
+            if replies_to.len() < THREADS_MAX && !replies_to.contains(&id) {
+                replies_to.push(id);
+            }
+        }
+        Attempt { message, replies_to, only_to: None }
+    }
+
+    /// Returns the condition that was last reported to the receiver for `subject` (such as a target
+    /// or an agent), or `Fine` if none was.
+    pub(super) fn reported_condition(&self, subject: &Subject) -> Condition {
+        self.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
+    }
+
+    /// Records that the receiver has been notified of the condition `reported` for `subject`.
+    fn set_notified(&mut self, rule: &AlertRule, subject: &Subject, reported: Notified) {
+        let known = self.notified.remove(subject).filter(Notified::is_over);
+        if !reported.is_over() {
+            self.notified.insert(subject.clone(), reported);
+        } else if !rule.ends_repeated_for().is_zero() {
+            let since = known.map_or(reported.at, |known| known.since);
+            self.notified.insert(subject.clone(), Notified { since, ..reported });
+        }
+    }
+
+    /// Treats `change` as reported, although the receiver is not subscribed to it.
+    pub(super) fn skip(&mut self, rule: &AlertRule, change: &Change, now: Wall) {
+        let thread = self.notified.get(&change.subject).and_then(|notified| notified.thread);
+        let reported = Notified { thread, ..Notified::new(change.is, now) };
+        self.set_notified(rule, &change.subject, reported);
+    }
+
+    /// Remembers the condition that the message in flight reports for each target.
+    pub(super) fn record_latest(&mut self, now: Wall) {
+        let latest = self.latest.get_or_insert_default();
+        // Iterate in reverse, because a message lists a target's current state before its past
+        // outages. The current state is then stored last, and overwrites the outages.
+        for event in self.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
+            if let Subject::Target(target) = &event.subject {
+                latest.retain(|(known, _)| known != target);
+                latest.push((target.clone(), Notified::new(event.is, now)));
+                latest.drain(..latest.len().saturating_sub(LATEST_MAX));
+            }
+        }
+    }
+
+    /// Removes obsolete entries from the list of problems that were reported to the receiver.
+    ///
+    /// A resolved problem is removed once its recovery no longer has to be resent. (Recoveries are
+    /// only resent to Alertmanager.) If the manager was renamed, the entry under its old name is
+    /// removed too.
+    pub(super) fn drop_obsolete_entries(&mut self, rule: &AlertRule, manager: &Name, now: Wall) {
+        let repeated_for = rule.ends_repeated_for();
+        self.notified.retain(|subject, known| {
+            let is_expired = known.is_over() && now.since(known.since) >= repeated_for;
+            let is_former_name = matches!(subject, Subject::Manager(name) if name != manager);
+            !is_expired && !is_former_name
+        });
+    }
+
+    /// Applies target renames to this state, and returns whether it needs to be saved.
+    ///
+    /// If the receiver is an incident service such as PagerDuty, open problems keep their old
+    /// target name, because an incident must be resolved under the name that it was opened with.
+    pub(super) fn apply_renames(&mut self, rule: &AlertRule, catalogue: &Catalogue) -> bool {
+        let named_at = self.named_at.replace(catalogue.stamp()).unwrap_or_default();
+        if named_at >= catalogue.stamp() {
+            return false;
+        }
+        let current_name = |name: &Name| catalogue.current_name(name, named_at);
+        let mut needs_saving = false;
+        for (target, _) in self.latest.iter_mut().flatten() {
+            *target = current_name(target);
+            needs_saving = true;
+        }
+        for incident in self.incidents.iter_mut().flatten() {
+            incident.targets = incident.targets.iter().map(current_name).collect();
+            needs_saving = true;
+        }
+        if !rule.has_incidents() {
+            let all = std::mem::take(&mut self.notified).into_iter();
+            self.notified =
+                all.map(|(subject, notified)| (subject.renamed(current_name), notified)).collect();
+        }
+        needs_saving
+    }
+
+    /// Returns the incidents that will be open after a message with these `events` is delivered, or
+    /// `None` if there will be none. An incident is open while the receiver has been told that an
+    /// agent can't check some of its targets.
+    pub(super) fn incidents_after(
+        &self,
+        events: &[AlertEvent],
+        review: &Review,
+    ) -> Option<Vec<Incident>> {
+        let mut incidents = self.incidents.clone().unwrap_or_default();
+        for event in events {
+            if let Subject::Coverage(agent) = &event.subject {
+                incidents.retain(|incident| incident.agent != *agent);
+                let open = review.agents.get(agent).into_iter().flat_map(AgentReview::open);
+                incidents.extend(open.cloned());
+            }
+        }
+        Some(incidents).filter(|incidents| !incidents.is_empty())
+    }
+
+    pub(super) fn forget_former_recipients(&mut self, rule: &AlertRule) {
+        match (&rule.way, &mut self.recipients) {
+            (DeliveryMethod::Mail(mail), Some(recipients)) => recipients.retain(&mail.to),
+            (_, recipients) => *recipients = None,
+        }
+    }
+
+    /// Returns the times that must be shifted when the clock is stepped.
+    pub(super) fn times_mut(&mut self) -> Vec<&mut Wall> {
+        let mut times = Vec::new();
+        times.extend(&mut self.not_before);
+        times.extend(self.recipients.iter_mut().flat_map(Recipients::times_mut));
+        for notified in self.notified.values_mut() {
+            times.extend([&mut notified.since, &mut notified.at]);
+        }
+        for incidents in [&mut self.incidents, &mut self.incidents_in_flight] {
+            for incident in incidents.iter_mut().flatten() {
+                times.extend([&mut incident.since, &mut incident.notified_at]);
+            }
+        }
+        times
+    }
+}
