@@ -19,6 +19,7 @@ mod id;
 pub mod influx;
 pub mod invitation;
 pub mod key;
+pub(crate) mod line;
 pub mod maintenance;
 pub mod metrics;
 mod name;

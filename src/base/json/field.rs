@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -165,6 +166,16 @@ impl Field for String {
 
     fn size(&self) -> u64 {
         self.len() as u64
+    }
+}
+
+impl Field for IpAddr {
+    fn read(value: &Value<'_>) -> Result<IpAddr, String> {
+        value.expected(value.str().and_then(|text| text.parse().ok()), "an IP address")
+    }
+
+    fn write(&self, out: &mut String) {
+        string(out, &self.to_string());
     }
 }
 

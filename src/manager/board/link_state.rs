@@ -8,6 +8,7 @@ use super::{Condition, LiveAgent, MAX_LISTED_NAMES, Origin, TimedCondition};
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
 use crate::model::config::Limitations;
+use crate::model::line::LineStatus;
 use crate::model::{Epoch, Id, Name, PathState, Wall};
 
 /// Maximum tolerated clock skew, in milliseconds. A larger skew is displayed, and the agent's
@@ -57,6 +58,8 @@ pub struct LinkState {
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.
     pub path: Option<PathState>,
+    /// The agent's latest evidence about its line. Older agents report none.
+    pub(crate) line: Option<LineStatus>,
     /// If the manager can't store the agent's results, a message for the user that says why and
     /// since when.
     pub unstored: Option<String>,

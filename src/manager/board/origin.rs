@@ -52,6 +52,13 @@ impl Origin {
         self.is_translated || (scope == AddressScope::Public && !is_neighbour)
     }
 
+    /// Returns the address from which the agent connects, if it is a public one outside the
+    /// manager's network.
+    pub fn public_address(self) -> Option<IpAddr> {
+        let scope = AddressScope::classify(self.agent, |ip| ip == self.manager);
+        (scope == AddressScope::Public && self.is_outside()).then_some(self.agent)
+    }
+
     /// Returns whether the agent is at a different location than the manager: in another network,
     /// or in another subnet of the same network.
     pub fn is_apart_from_manager(self) -> bool {

@@ -20,6 +20,7 @@ use crate::base::crc32::crc32;
 use crate::base::json::{self, Member, Value, at_most, read_member};
 use crate::base::keyword::words;
 use crate::base::units::HostPort;
+use crate::model::line::{LineEvidence, LineQuality, Trace};
 use crate::model::{
     Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, PathState, Phases, Sample,
     TEXT_LEN_MAX, Tls, Wall, millis,
@@ -60,6 +61,9 @@ pub enum Body {
     /// The state of the agent's LAN or internet connection changed. This is serialized as a `clock`
     /// event with an extra key, because older managers reject unknown event types.
     Path { boot: String, up_ms: u64, path: PathState },
+    /// Evidence about the line, such as its quality. This is serialized as a `Path` record with one
+    /// more key, so older managers take it for a repetition of the current state, `path`.
+    Line { boot: String, up_ms: u64, path: PathState, evidence: LineEvidence },
     /// A caveat about a target's successful results, such as a redirect that was not followed. The
     /// caveat applies until the target's next `Note` or `Began` record, and a note with empty text
     /// clears it. Like `Path`, this variant is serialized as a `clock` event.
@@ -171,7 +175,14 @@ impl Record {
                 summaries.retain(|summary| is_selected(&summary.target));
                 true
             }
-            Body::Start { .. } | Body::Clock { .. } | Body::Path { .. } | Body::Gap { .. } => true,
+            Body::Line { evidence: LineEvidence::Trace(trace), .. } => {
+                trace.target.as_ref().is_none_or(is_selected)
+            }
+            Body::Start { .. }
+            | Body::Clock { .. }
+            | Body::Path { .. }
+            | Body::Line { .. }
+            | Body::Gap { .. } => true,
         }
     }
 }
@@ -245,6 +256,14 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
         }
         Body::Path { boot, up_ms, path } => {
             o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms).field("path", path)
+        }
+        Body::Line { boot, up_ms, path, evidence } => {
+            o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms).field("path", path);
+            match evidence {
+                LineEvidence::Quality(quality) => o.field("quality", quality),
+                LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
+                LineEvidence::Trace(trace) => o.field("trace", trace),
+            }
         }
         Body::Note { boot, up_ms, target, text } => o
             .str("event", "clock")
@@ -426,6 +445,17 @@ fn parse_result(
     }))
 }
 
+fn parse_line_evidence(value: &Value<'_>) -> Result<Option<LineEvidence>, String> {
+    if let Some(quality) = value.field::<Option<LineQuality>>("quality")? {
+        at_most("lost", quality.lost, quality.sent)?;
+        return Ok(Some(LineEvidence::Quality(quality)));
+    }
+    if let Some(addresses) = value.field("addresses")? {
+        return Ok(Some(LineEvidence::Addresses(addresses)));
+    }
+    Ok(value.field::<Option<Trace>>("trace")?.map(LineEvidence::Trace))
+}
+
 /// Parses the body of any record other than a probe result.
 fn parse_event(value: &Value<'_>) -> Result<Body, String> {
     let text = |key: &str| at_most(key, value.field::<String>(key)?, TEXT_LEN_MAX as u64);
@@ -439,7 +469,10 @@ fn parse_event(value: &Value<'_>) -> Result<Body, String> {
             // These records have no event types of their own, because older managers reject unknown
             // types.
             match value.field("path")? {
-                Some(path) => Body::Path { boot, up_ms, path },
+                Some(path) => match parse_line_evidence(value)? {
+                    Some(evidence) => Body::Line { boot, up_ms, path, evidence },
+                    None => Body::Path { boot, up_ms, path },
+                },
                 None if value.get("note").is_some() => {
                     Body::Note { boot, up_ms, target: value.field("target")?, text: text("note")? }
                 }

@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
 use crate::model::config::{self, Capabilities, Limitations};
+use crate::model::line::{LineSettings, LossThreshold};
 use crate::model::{ContentHash, Mono, Revision, Target};
-use crate::net::link::protocol::{self, Message, Offer};
+use crate::net::link::protocol::{self, Message, Offer, Status};
 use crate::sys::clock;
 use crate::sys::threads;
 
@@ -57,6 +58,27 @@ impl Link {
 
         self.notifier.notify();
         self.publish();
+    }
+
+    /// Sets the loss at which the agent's line is degraded. The agent gets it in reply to its next
+    /// keepalive.
+    pub(crate) fn set_loss_threshold(&self, threshold: LossThreshold) {
+        lock(&self.inner).loss_threshold = threshold;
+    }
+
+    /// Queues the settings of the agent's line if `status` shows different ones, unless another
+    /// manager configures the agent.
+    pub(super) fn correct_line_settings(&self, status: &Status) {
+        let Some(line) = &status.line else { return };
+        let mut inner = lock(&self.inner);
+        let public = inner.shown.origin.and_then(|origin| origin.public_address());
+        let settings = LineSettings { threshold: inner.loss_threshold, public };
+        let revision = status.revision.as_ref();
+        let is_owner = revision.is_none_or(|revision| revision.owner == self.manager.identity.id);
+        if is_owner && !inner.reads_only && settings != line.settings() {
+            inner.outbox.retain(|message| !matches!(message, Message::LineSettings { .. }));
+            inner.outbox.push_back(Message::LineSettings { at: self.manager.now(), settings });
+        }
     }
 
     /// Blocks until the agent has applied or rejected its configuration, or until `deadline`.
@@ -245,7 +267,7 @@ mod tests {
     use crate::base::units::AddressFilter;
     use crate::manager::simulated::{SimLink, SimManager};
     use crate::model::{Epoch, Id, Wall};
-    use crate::net::link::protocol::{EpochRange, Hello, Role, Status};
+    use crate::net::link::protocol::{EpochRange, Hello, Role};
     use crate::sys::clock::simulated as time;
     use crate::sys::files::{self, simulated as disk};
 

@@ -29,6 +29,7 @@ use intake::Intake;
 use crate::base::error::{Context, Error, Result};
 use crate::model::config::{Capabilities, Contact};
 use crate::model::key::{Key, Rights};
+use crate::model::line::LossThreshold;
 use crate::model::{Epoch, Id, KeyId, Mono, Name, Revision, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::link::channel::{self, Channel, ChannelWriter};
@@ -84,6 +85,7 @@ struct Inner {
     /// session, so that two managers don't keep overwriting each other's configuration. A rejected
     /// configuration is sent again, because the cause may have been temporary, such as a full disk.
     offer_at: Mono,
+    loss_threshold: LossThreshold,
     outbox: VecDeque<Message>,
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
     /// agent resends records that were not stored, and they must not be counted twice.

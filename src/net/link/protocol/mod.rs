@@ -21,6 +21,7 @@ use crate::base::text::truncate;
 use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
 use crate::model::key::first_64_bits;
+use crate::model::line::{LineSettings, LineStatus};
 use crate::model::record::SEQ_MAX;
 use crate::model::{
     ContentHash, Epoch, FailureKind, Id, KeyId, Name, PathState, Revision, TEXT_LEN_MAX, Wall,
@@ -177,6 +178,8 @@ pub struct Status {
     pub offline: Option<Wall>,
     /// The state of the agent's LAN and internet connection. Older agents do not send this field.
     pub path: Option<PathState>,
+    /// The current evidence about the line. Older agents do not send this field.
+    pub line: Option<LineStatus>,
     /// The number of targets whose host names can't be resolved. This includes the targets that are
     /// still probed at cached addresses (`stale`).
     pub unresolved: u64,
@@ -197,7 +200,7 @@ pub struct Status {
 }
 
 object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
-    trouble <= TEXT_LEN_MAX, offline, path, unresolved <= SEQ_MAX or 0,
+    trouble <= TEXT_LEN_MAX, offline, path, line, unresolved <= SEQ_MAX or 0,
     stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), verifies or false, version <= TEXT_LEN_MAX, http; up);
 
 /// The uptime of an agent's host.
@@ -309,6 +312,12 @@ pub enum Message {
     /// down. The targets that the agent can't reach are also failing for an agent at another
     /// location, so the targets are at fault.
     Overrule,
+    /// Sent by a manager if the agent's status shows other settings. This is serialized as a
+    /// keepalive with one more key, so it needs no new protocol version.
+    LineSettings {
+        at: Wall,
+        settings: LineSettings,
+    },
     /// The reason why the sender is closing the session.
     Bye {
         text: String,
@@ -360,6 +369,9 @@ impl Message {
                 .field("problems", problems)
                 .field("current", current),
             Message::Overrule => object.str("msg", "overrule"),
+            Message::LineSettings { at, settings } => {
+                object.str("msg", "beat").field("at", at).field("line_settings", settings)
+            }
             Message::Bye { text } => object.str("msg", "bye").field("text", text),
         };
     }

@@ -37,7 +37,10 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
             public: value.field("public")?,
             proof: value.field("proof")?,
         }),
-        "beat" => Message::Beat { at: value.field("at")?, status: read_status(value)? },
+        "beat" => match value.field("line_settings")? {
+            Some(settings) => Message::LineSettings { at: value.field("at")?, settings },
+            None => Message::Beat { at: value.field("at")?, status: read_status(value)? },
+        },
         "resume" => Message::Resume(bounded_field(value, "epochs", EPOCHS_MAX as u64)?),
         "ack" => Message::Ack {
             epoch: value.field("epoch")?,

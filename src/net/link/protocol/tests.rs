@@ -44,6 +44,7 @@ fn every_message() -> Vec<Message> {
         trouble: Some("write /x: no space left on device".into()),
         offline: Some(Wall(1_763_820_000_000)),
         path: Some(PathState { guessing: true, ..PathState::default() }),
+        line: Some(LineStatus { cannot_trace: true, ..LineStatus::default() }),
         unresolved: 12,
         stale: vec!["web".parse().unwrap()],
         up: Some(HostUptime { boot: "b".into(), up_ms: 4 }),
@@ -66,6 +67,7 @@ fn every_message() -> Vec<Message> {
         hello(Role::Agent),
         hello(Role::Manager),
         Message::Beat { at: Wall(1), status: None },
+        Message::LineSettings { at: Wall(1), settings: LineSettings::default() },
         Message::Beat { at: Wall(1), status: Some(Status::default()) },
         Message::Beat { at: Wall(1), status: Some(status) },
         Message::Resume(vec![
@@ -145,6 +147,7 @@ fn the_largest_lists_fit_a_line() {
         trouble: Some("x".repeat(1000)),
         offline: None,
         path: None,
+        line: None,
         unresolved: u64::MAX,
         stale: vec!["x".repeat(crate::model::NAME_LEN_MAX).parse().unwrap(); STALE_TARGETS_MAX],
         up: Some(HostUptime { boot: "x".repeat(1000), up_ms: u64::MAX }),

@@ -292,6 +292,7 @@ impl Intake {
             }
             is_first
         });
+        self.link.correct_line_settings(&status);
         // Never mark records of the agent's current run as lost once we have told it where to
         // resume sending. Doing so would write a gap record that takes up their sequence numbers,
         // and the agent, unaware of the gap, would reuse those numbers for new records.
@@ -373,6 +374,7 @@ impl Inner {
         self.shown.offline = status.offline;
         self.shown.http = status.http;
         self.shown.path = status.path;
+        self.shown.line = status.line;
         self.shown.unresolved = status.unresolved;
         self.shown.stale.clone_from(&status.stale);
         let listed = self.listed_capabilities.clone();

@@ -20,6 +20,7 @@ use std::time::Duration;
 use super::target::{CatalogueTarget, Version};
 use super::{Catalogue, NEVER};
 use crate::base::units::HostPort;
+use crate::model::line::{LineEvidence, Trace};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
@@ -219,6 +220,10 @@ impl Matcher {
             Body::Skip { target, .. } | Body::Note { target, .. } => {
                 self.ensure_slot(target, at, recall)
             }
+            Body::Line {
+                evidence: LineEvidence::Trace(Trace { target: Some(target), .. }),
+                ..
+            } => self.ensure_slot(target, at, recall),
             Body::Summary { of: summaries, .. } => {
                 for summary in summaries {
                     self.ensure_slot(&summary.target, at, recall);

@@ -1,0 +1,134 @@
+//! The evidence that an agent gathers about its site's internet connection (the *line*), apart from
+//! outages, which are in [`super::PathState`].
+
+use std::net::IpAddr;
+
+use super::record::{SEQ_MAX, US_MAX};
+use super::{Name, Wall};
+use crate::base::json::object_fields;
+
+/// The greatest TTL that a trace tries.
+pub(crate) const HOPS_MAX: u64 = 30;
+const PER_MILLE: u64 = 1000;
+
+/// The packet loss at which a line is degraded. Zero means that it never is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LossThreshold {
+    pub per_mille: u64,
+}
+
+object_fields!(LossThreshold: per_mille <= PER_MILLE);
+
+impl Default for LossThreshold {
+    fn default() -> LossThreshold {
+        LossThreshold { per_mille: 100 }
+    }
+}
+
+/// What a manager tells an agent about its line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LineSettings {
+    pub threshold: LossThreshold,
+    /// The address at which the manager sees the agent, or `None` if that is not a public one.
+    pub public: Option<IpAddr>,
+}
+
+object_fields!(LineSettings: threshold or LossThreshold::default(), public);
+
+/// The distribution of round-trip times to the nearest host beyond the line, in microseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LineLatency {
+    pub min_us: u64,
+    pub p25_us: u64,
+    pub p50_us: u64,
+    pub p75_us: u64,
+    pub max_us: u64,
+    /// The mean difference between consecutive round-trip times. It takes two of them.
+    pub jitter_us: Option<u64>,
+}
+
+object_fields!(LineLatency: min_us <= US_MAX, p25_us <= US_MAX, p50_us <= US_MAX, p75_us <= US_MAX,
+    max_us <= US_MAX, jitter_us <= US_MAX);
+
+/// The quality of a line during one period, which normally lasts a minute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LineQuality {
+    /// The length of the period. It ends at the time of the record or keepalive.
+    pub ms: u64,
+    /// The number of packets from which the loss is estimated. Those sent during an outage, or to a
+    /// point that loses more than the others, are left out.
+    pub sent: u64,
+    pub lost: u64,
+    /// Whether fewer than two points beyond the gateway support the loss.
+    pub unconfirmed: bool,
+    pub latency: Option<LineLatency>,
+    /// When the loss began, if the line is degraded at the end of the period.
+    pub degraded: Option<Wall>,
+}
+
+object_fields!(LineQuality: ms <= SEQ_MAX, sent <= SEQ_MAX, lost <= SEQ_MAX or 0,
+    unconfirmed or false, latency, degraded);
+
+/// The last known addresses of a site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LineAddresses {
+    /// The first router beyond the gateway that has a public or carrier-grade NAT address.
+    pub provider: Option<IpAddr>,
+    /// See [`LineSettings::public`].
+    pub public: Option<IpAddr>,
+    /// The agent's own IPv4 address on its default route.
+    pub lan: Option<IpAddr>,
+}
+
+object_fields!(LineAddresses: provider, public, lan);
+
+/// A router or host that replied during a trace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Hop {
+    /// The distance from the agent, starting at 1.
+    pub hop: u64,
+    pub address: IpAddr,
+}
+
+object_fields!(Hop: hop <= HOPS_MAX, address);
+
+/// The path to a destination, traced once while it or the line was failing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Trace {
+    /// The target that stopped responding, or `None` if the line failed or degraded.
+    pub target: Option<Name>,
+    pub destination: IpAddr,
+    /// The hops that replied, nearest first. The last is `destination` if the path is complete.
+    pub hops: Vec<Hop>,
+}
+
+object_fields!(Trace: target, destination, hops <= HOPS_MAX);
+
+/// The content of a record about the line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LineEvidence {
+    Quality(LineQuality),
+    Addresses(LineAddresses),
+    Trace(Trace),
+}
+
+/// The current evidence about the line, which an agent includes in each keepalive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LineStatus {
+    /// The period that has no record yet, or `None` if the agent knows no public address to measure.
+    pub quality: Option<LineQuality>,
+    pub addresses: LineAddresses,
+    pub threshold: LossThreshold,
+    /// Whether the host's `ping` is missing or doesn't report routers.
+    pub cannot_trace: bool,
+}
+
+object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
+    threshold or LossThreshold::default(), cannot_trace or false);
+
+impl LineStatus {
+    /// Returns the settings that the agent is using.
+    pub(crate) fn settings(&self) -> LineSettings {
+        LineSettings { threshold: self.threshold, public: self.addresses.public }
+    }
+}
