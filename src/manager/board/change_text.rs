@@ -7,9 +7,11 @@ use std::borrow::Borrow;
 use std::time::Duration;
 
 use super::Board;
-use super::announce::SubjectIndex;
-use super::live_row::latest_result;
-use super::sight::NOT_DELIVERING;
+use super::agents::{MAX_LISTED_NAMES, describe_path_fault};
+use super::blind_spots::NOT_DELIVERING;
+use super::rows::latest_result;
+use super::subject::SubjectIndex;
+use super::targets::describe_partial_outage;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_duration, format_incident_length, format_latency, micros};
@@ -20,168 +22,159 @@ use crate::model::alert::{Change, Condition, Subject};
 use crate::model::stats::Ratio;
 use crate::model::{Rules, Wall};
 
-/// Maximum number of agents or targets listed by name in one description.
-pub const MAX_LISTED_NAMES: usize = 4;
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
 const LOST_MAX: usize = 20;
 
-impl Board {
-    /// Returns the one-line description of a change.
-    pub(super) fn describe_change(&self, change: &Change, now: Wall) -> String {
-        let name = change.subject.name();
-        let condition = change.is.condition;
-        let subject =
-            if condition == Condition::Gone { None } else { self.find_subject(&change.subject) };
-        let is_export = matches!(change.subject, Subject::Export(_));
-        match subject {
-            None if condition == Condition::Alive => format!("manager {name} is alive"),
-            None if condition == Condition::Fine && is_export => {
-                format!("export {name} works again")
+/// Returns the one-line description of a change.
+pub(super) fn describe_change(board: &Board, change: &Change, now: Wall) -> String {
+    let name = change.subject.name();
+    let condition = change.is.condition;
+    let subject =
+        if condition == Condition::Gone { None } else { board.find_subject(&change.subject) };
+    let is_export = matches!(change.subject, Subject::Export(_));
+    match subject {
+        None if condition == Condition::Alive => format!("manager {name} is alive"),
+        None if condition == Condition::Fine && is_export => {
+            format!("export {name} works again")
+        }
+        None if condition == Condition::Fine => format!("alert {name} works again"),
+        None if condition == Condition::Trouble => {
+            let reason = board.receivers.get(&change.subject).map_or("", |(_, reason)| reason);
+            if is_export {
+                with_cause(&format!("export {name} is disabled"), reason)
+            } else {
+                with_cause(&format!("alert {name} reaches nobody"), reason)
             }
-            None if condition == Condition::Fine => format!("alert {name} works again"),
-            None if condition == Condition::Trouble => {
-                let reason = self.receivers.get(&change.subject).map_or("", |(_, reason)| reason);
-                if is_export {
-                    with_cause(&format!("export {name} is disabled"), reason)
-                } else {
-                    with_cause(&format!("alert {name} reaches nobody"), reason)
+        }
+        None => format!("{name} was removed from the fleet"),
+        Some(subject) if change.is_past() => describe_past_outage(change, zone_of(board, subject)),
+        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, now),
+        Some(SubjectIndex::Certificate(target)) => {
+            let zone = zone_of(board, SubjectIndex::Certificate(target));
+            let status =
+                board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
+            format!("certificate of {name} {}", status.unwrap_or_default())
+        }
+        Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
+            format!("{name} up, but {}", describe_partial_outage(&board.rows, target))
+        }
+        Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
+            describe_target(board, target, change)
+        }
+    }
+}
+
+/// Returns the time zone of the group that the agent or target `subject` belongs to, falling
+/// back to the fleet's time zone.
+fn zone_of(board: &Board, subject: SubjectIndex) -> &Zone {
+    let group = match subject {
+        SubjectIndex::Agent(agent) => board.agents[agent].groups.first(),
+        SubjectIndex::Target(target)
+        | SubjectIndex::Certificate(target)
+        | SubjectIndex::PartialOutage(target) => board.rows.name_and_group(target).1,
+    };
+    board.zones.of(group)
+}
+
+/// Describes a change in a target's condition, and names the agents whose results agree with
+/// the new condition.
+fn describe_target(board: &Board, target: TargetNo, change: &Change) -> String {
+    let name = &board.rows.target_config(target).name;
+    let rows = board.rows.agreeing(target, change.is.condition);
+    let agents: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
+    let total = board.rows.layout().rows_of(target).len();
+    let mut observers = describe_observers(&agents, total);
+    if agents.len() < total {
+        observers += &format!(" ({} of {total})", agents.len());
+    }
+
+    let suffix = duration_suffix(change);
+    match change.is.condition {
+        Condition::Down => {
+            let cause = latest_result(&rows).map_or("", |last| &last.text);
+            with_cause(&format!("{name} down {observers}"), cause)
+        }
+        Condition::Flapping => {
+            format!("{name} flapping {observers}: its outages are not reported one by one")
+        }
+        Condition::Slow => {
+            let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
+            let latency = latest_result(&rows).map(|last| format_latency(last.us));
+            let limits = describe_slow_criteria(board.rows.rules(target), loss, format_duration);
+            let details: Vec<String> = latency.into_iter().chain(limits).collect();
+            with_cause(&format!("{name} slow {observers}"), &details.join(", ")) + &suffix
+        }
+        _ => format!("{name} up {observers}{suffix}"),
+    }
+}
+
+/// Describes a change in an agent's condition, such as a disconnection or a recovery, including
+/// the cause if it is known.
+fn describe_agent(board: &Board, agent: AgentNo, change: &Change, now: Wall) -> String {
+    let Change { was, is, .. } = change;
+    let link = board.agents[agent].link.as_ref();
+    let suffix = duration_suffix(change);
+    let description = match (is.condition, was.condition) {
+        // An agent that has reconnected keeps the `Away` condition until its results arrive, so
+        // describe it as connected but not delivering results.
+        (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
+            match board.blind_spots().lost_targets_of(agent).as_slice() {
+                [] => NOT_DELIVERING.to_string(),
+                lost => {
+                    format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
                 }
             }
-            None => format!("{name} was removed from the fleet"),
-            Some(subject) if change.is_past() => {
-                describe_past_outage(change, self.zone_of(subject))
-            }
-            Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change, now),
-            Some(SubjectIndex::Certificate(target)) => {
-                let zone = self.zone_of(SubjectIndex::Certificate(target));
-                let status =
-                    self.certificate(target).map(|certificate| describe(certificate, now, zone));
-                format!("certificate of {name} {}", status.unwrap_or_default())
-            }
-            Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
-                format!("{name} up, but {}", self.describe_partial_outage(target))
-            }
-            Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
-                self.describe_target(target, change)
-            }
         }
+        (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.last_error)),
+        (Condition::UplinkDown, _) => describe_uplink_down(board, agent),
+        (Condition::Trouble, _) => link.and_then(|link| link.problems().next()).unwrap_or_default(),
+        (_, Condition::UplinkDown) => {
+            let restored =
+                if board.rows.layout().anchors[agent].is_empty() { "network" } else { "uplink" };
+            let causes = board
+                .agents
+                .describe_site_outage(&board.rows, agent, change, now)
+                .unwrap_or_default();
+            with_cause(&format!("has its {restored} again{suffix}"), &causes)
+        }
+        (_, Condition::Trouble) => format!("works again{suffix}"),
+        _ => match board.agents.describe_site_outage(&board.rows, agent, change, now) {
+            Some(causes) => {
+                let lasted = format_incident_length(change.counted());
+                format!("is back after {lasted}: {causes}")
+            }
+            None => format!("connected{suffix}"),
+        },
+    };
+    format!("agent {} {description}", board.agents[agent].name)
+}
+
+/// Describes an agent's loss of connectivity, worded to follow "agent NAME".
+///
+/// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
+/// network fault that the agent measured, and the targets whose latest probe did not succeed.
+fn describe_uplink_down(board: &Board, agent: AgentNo) -> String {
+    let anchors: Vec<&str> = board.rows.layout().anchors[agent]
+        .iter()
+        .map(|row| board.rows[*row].target.name.as_str())
+        .collect();
+    if !anchors.is_empty() {
+        return format!("lost its uplink: {} down", anchors.join(", "));
     }
 
-    /// Returns the time zone of the group that the agent or target `subject` belongs to, falling
-    /// back to the fleet's time zone.
-    fn zone_of(&self, subject: SubjectIndex) -> &Zone {
-        let group = match subject {
-            SubjectIndex::Agent(agent) => self.agents[agent].groups.first(),
-            SubjectIndex::Target(target)
-            | SubjectIndex::Certificate(target)
-            | SubjectIndex::PartialOutage(target) => self.name_and_group(target).1,
-        };
-        group.and_then(|group| self.group_zones.get(group)).unwrap_or(&self.zone)
+    let unresponsive: Vec<&str> = board
+        .rows
+        .of_agent(agent)
+        .map(|row| &board.rows[row])
+        .filter(|row| !row.last_probe_succeeded())
+        .map(|row| row.target.name.as_str())
+        .collect();
+    let mut details = Vec::new();
+    details.extend(describe_path_fault(&board.agents[agent]));
+    if !unresponsive.is_empty() {
+        details.push(format!("no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES)));
     }
-
-    /// Describes a change in a target's condition, and names the agents whose results agree with
-    /// the new condition.
-    fn describe_target(&self, target: TargetNo, change: &Change) -> String {
-        let name = &self.target_config(target).name;
-        let rows = self.agreeing_rows(target, change.is.condition);
-        let agents: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
-        let total = self.plan.rows_of(target).len();
-        let mut observers = describe_observers(&agents, total);
-        if agents.len() < total {
-            observers += &format!(" ({} of {total})", agents.len());
-        }
-
-        let suffix = duration_suffix(change);
-        match change.is.condition {
-            Condition::Down => {
-                let cause = latest_result(&rows).map_or("", |last| &last.text);
-                with_cause(&format!("{name} down {observers}"), cause)
-            }
-            Condition::Flapping => {
-                format!("{name} flapping {observers}: its outages are not reported one by one")
-            }
-            Condition::Slow => {
-                let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
-                let latency = latest_result(&rows).map(|last| format_latency(last.us));
-                let limits = describe_slow_criteria(
-                    &self.plan.targets[target].rules.now,
-                    loss,
-                    format_duration,
-                );
-                let details: Vec<String> = latency.into_iter().chain(limits).collect();
-                with_cause(&format!("{name} slow {observers}"), &details.join(", ")) + &suffix
-            }
-            _ => format!("{name} up {observers}{suffix}"),
-        }
-    }
-
-    /// Describes a change in an agent's condition, such as a disconnection or a recovery, including
-    /// the cause if it is known.
-    fn describe_agent(&self, agent: AgentNo, change: &Change, now: Wall) -> String {
-        let Change { was, is, .. } = change;
-        let link = self.agents[agent].link.as_ref();
-        let suffix = duration_suffix(change);
-        let description = match (is.condition, was.condition) {
-            // An agent that has reconnected keeps the `Away` condition until its results arrive, so
-            // describe it as connected but not delivering results.
-            (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-                match self.lost_targets_of(agent).as_slice() {
-                    [] => NOT_DELIVERING.to_string(),
-                    lost => {
-                        format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
-                    }
-                }
-            }
-            (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.last_error)),
-            (Condition::UplinkDown, _) => self.describe_uplink_down(agent),
-            (Condition::Trouble, _) => {
-                link.and_then(|link| link.problems().next()).unwrap_or_default()
-            }
-            (_, Condition::UplinkDown) => {
-                let restored =
-                    if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
-                let causes = self.describe_site_outage(agent, change, now).unwrap_or_default();
-                with_cause(&format!("has its {restored} again{suffix}"), &causes)
-            }
-            (_, Condition::Trouble) => format!("works again{suffix}"),
-            _ => match self.describe_site_outage(agent, change, now) {
-                Some(causes) => {
-                    let lasted = format_incident_length(change.counted());
-                    format!("is back after {lasted}: {causes}")
-                }
-                None => format!("connected{suffix}"),
-            },
-        };
-        format!("agent {} {description}", self.agents[agent].name)
-    }
-
-    /// Describes an agent's loss of connectivity, worded to follow "agent NAME".
-    ///
-    /// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
-    /// network fault that the agent measured, and the targets whose latest probe did not succeed.
-    fn describe_uplink_down(&self, agent: AgentNo) -> String {
-        let anchors: Vec<&str> = self.plan.anchors[agent]
-            .iter()
-            .map(|row| self.rows[*row].target.name.as_str())
-            .collect();
-        if !anchors.is_empty() {
-            return format!("lost its uplink: {} down", anchors.join(", "));
-        }
-
-        let unresponsive: Vec<&str> = self
-            .rows
-            .iter()
-            .filter(|row| row.agent == self.agents[agent].name && !row.last_probe_succeeded())
-            .map(|row| row.target.name.as_str())
-            .collect();
-        let mut details = Vec::new();
-        details.extend(self.agents[agent].describe_path_fault());
-        if !unresponsive.is_empty() {
-            details
-                .push(format!("no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES)));
-        }
-        with_cause("lost its network", &details.join("; "))
-    }
+    with_cause("lost its network", &details.join("; "))
 }
 
 /// Describes an outage that was discovered only after it ended.

@@ -5,13 +5,15 @@
 //! does not change while the announcement of an outage is delayed, or while one of the target's
 //! dependencies is down.
 
-use super::announce::SubjectIndex;
-use super::live_row::latest_result;
-use super::{BlindSpot, Board, Condition, TimedCondition, Visibility, VisibleTrouble};
+use super::Board;
+use super::blind_spots::{BlindSpot, Visibility};
+use super::change_text::describe_change;
+use super::rows::latest_result;
+use super::shared_agent::{VisibleTrouble, visible_trouble};
+use super::subject::SubjectIndex;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
-use crate::manager::evaluate::row::stale_after;
-use crate::model::alert::{AgentView, AlertEvent, Change, Subject};
+use crate::manager::evaluate::layout::{AgentNo, TargetNo};
+use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
 use crate::model::{Name, Wall};
 
@@ -59,18 +61,86 @@ impl BoardView<'_> {
     /// Returns the manager's name if the manager is healthy, meaning that it is receiving usable
     /// results and storing them.
     fn alive(&self) -> Option<&Name> {
-        if self.board.is_receiving_results(self.now) {
+        if self.board.results.is_flowing(self.now) {
             self.board.storing_manager.as_ref()
         } else {
             None
         }
+    }
+
+    /// Returns the last announced condition of `subject`. Returns `None` if the subject is muted,
+    /// or if no current results confirm the condition, as is the case right after a restart.
+    fn condition(&self, subject: SubjectIndex) -> Option<TimedCondition> {
+        let Board { rows, targets, .. } = self.board;
+        if subject.target().is_some_and(|target| targets[target].muted.is_some()) {
+            return None;
+        }
+        match subject {
+            SubjectIndex::Target(target) => {
+                rows.is_responding(target).and(targets[target].announced.0)
+            }
+            SubjectIndex::Certificate(target) => {
+                rows.certificate(target).and(targets[target].certificate.0)
+            }
+            SubjectIndex::PartialOutage(target) => {
+                targets[target].partial_outage.confirmed(rows, target)
+            }
+            SubjectIndex::Agent(agent) => self.agent_condition(agent),
+        }
+    }
+
+    /// Returns an agent's last announced condition, or `None` if the agent is muted or the
+    /// condition is unconfirmed.
+    ///
+    /// Confirmation applies only to agents that have anchors, which are targets that test the
+    /// agent's uplink. `Fine` is confirmed if the agent has sent a result for at least one anchor.
+    /// `UplinkDown` additionally requires at least one anchor to be unmuted. Other conditions need
+    /// no confirmation.
+    fn agent_condition(&self, agent: AgentNo) -> Option<TimedCondition> {
+        let Board { rows, agents, targets, .. } = self.board;
+        let announced = agents[agent].announced.0?;
+        if agents[agent].muted.is_some() {
+            return None;
+        }
+        let anchors = &rows.layout().anchors[agent];
+        if anchors.is_empty() {
+            return Some(announced);
+        }
+
+        let has_reported = anchors.iter().any(|row| rows[*row].reported);
+        let mut anchors = anchors.iter().map(|row| &targets[rows.layout().target_of(*row)]);
+        let is_confirmed = match announced.condition {
+            Condition::UplinkDown => has_reported && anchors.any(|anchor| anchor.muted.is_none()),
+            Condition::Fine => has_reported,
+            _ => true,
+        };
+        is_confirmed.then_some(announced)
+    }
+
+    /// Returns the target's status as seen by each agent, omitting agents that have reported
+    /// nothing about it.
+    fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
+        let rows = &self.board.rows;
+        let mut views = Vec::new();
+        for row_no in rows.layout().rows_of(target) {
+            let row = &rows[row_no];
+            let state = rows.timelines().row(row_no).state();
+            if row.last.is_some() || state != State::Unknown {
+                views.push(AgentView {
+                    name: row.agent.clone(),
+                    state: state.to_string(),
+                    why: row.last.as_ref().and_then(|last| last.why),
+                });
+            }
+        }
+        views
     }
 }
 
 impl AlertSource for BoardView<'_> {
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
         match self.board.find_subject(subject) {
-            Some(index) => self.board.fact(index),
+            Some(index) => self.condition(index),
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
                 _ if self.board.receivers.contains_key(subject) => self.board.receivers[subject].0,
@@ -84,7 +154,7 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn has_target(&self, name: &Name) -> bool {
-        self.board.plan.target_index(name).is_some()
+        self.board.find_target(name).is_some()
     }
 
     fn failing(&self) -> Vec<Subject> {
@@ -92,29 +162,29 @@ impl AlertSource for BoardView<'_> {
         let mut targets = Vec::new();
         let mut certificates = Vec::new();
         let mut partial_outages = Vec::new();
-        for &target in &board.dirty.failing {
-            let target_state = &board.targets[target];
-            if is_failing(target_state.announced) {
-                targets.push(board.subject(SubjectIndex::Target(target)));
+        for &target in board.targets.failing() {
+            let target = &board.targets[target];
+            if target.announced.problem().is_some() {
+                targets.push(Subject::Target(target.name.clone()));
             }
-            if is_failing(target_state.certificate) {
-                certificates.push(board.subject(SubjectIndex::Certificate(target)));
+            if target.certificate.problem().is_some() {
+                certificates.push(Subject::Certificate(target.name.clone()));
             }
-            if is_failing(target_state.partial_outage) {
-                partial_outages.push(board.subject(SubjectIndex::PartialOutage(target)));
+            if target.partial_outage.announced.problem().is_some() {
+                partial_outages.push(Subject::Locations(target.name.clone()));
             }
         }
 
         let mut subjects = targets;
         subjects.extend(certificates);
         subjects.extend(partial_outages);
-        for agent in &board.agents {
-            if is_failing(agent.announced) {
+        for agent in board.agents.iter() {
+            if agent.announced.problem().is_some() {
                 subjects.push(Subject::Agent(agent.name.clone()));
             }
         }
-        for (subject, (fact, _)) in &board.receivers {
-            if is_failing(*fact) {
+        for (subject, (condition, _)) in &board.receivers {
+            if condition.is_some_and(|condition| !condition.is_fine()) {
                 subjects.push(subject.clone());
             }
         }
@@ -129,11 +199,10 @@ impl AlertSource for BoardView<'_> {
             return Vec::new();
         }
         let mut events = Vec::new();
-        for target in TargetNo::all(&self.board.targets) {
-            for outage in
-                self.board.targets[target].finished_outages.iter().filter(|outage| outage.no > no)
-            {
-                events.push(self.event(self.board.outage_change(target, outage)));
+        for target in self.board.targets.all() {
+            let target = &self.board.targets[target];
+            for outage in target.finished_outages().iter().filter(|outage| outage.no > no) {
+                events.push(self.event(target.outage_change(outage)));
             }
         }
         events.sort_by_key(|event| event.began());
@@ -141,7 +210,7 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn last_outage_no(&self) -> u64 {
-        self.board.ended
+        self.board.targets.last_outage_no()
     }
 
     fn catalogue(&self) -> &Catalogue {
@@ -149,161 +218,41 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
-        self.board.blind_spots()
+        self.board.blind_spots().all()
     }
 
     fn visibility(&self, target: &Name) -> Visibility {
-        self.board.visibility(target)
+        self.board.blind_spots().visibility(target)
     }
 
     fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble {
-        self.board.visible_trouble(agent, selection)
+        visible_trouble(&self.board.agents, &self.board.rows, agent, selection)
     }
 
     fn event(&self, change: Change) -> AlertEvent {
         let board = self.board;
         let change = board.without_gaps(change);
-        let text = board.describe_change(&change, self.now);
+        let text = describe_change(board, &change, self.now);
         let mut event = AlertEvent { change, address: None, why: None, text, agents: Vec::new() };
         if event.is.condition == Condition::Gone {
             return event;
         }
         let Some(subject) = board.find_subject(&event.subject) else { return event };
         let Some(target) = subject.target() else { return event };
-        event.address = Some(board.target_config(target).full_address());
+        event.address = Some(board.rows.target_config(target).full_address());
 
         // Omit the agents' current results, which are irrelevant to an event about a certificate or
         // a past outage.
         if matches!(subject, SubjectIndex::Certificate(_)) || event.is_past() {
             return event;
         }
-        event.agents = board.agent_views(target);
+        event.agents = self.agent_views(target);
         if matches!(event.is.condition, Condition::Down | Condition::Partly) {
-            let failing = board.agreeing_rows(target, Condition::Down);
+            let failing = board.rows.agreeing(target, Condition::Down);
             event.why = latest_result(&failing).and_then(|last| last.why);
         }
         event
     }
-}
-
-impl Board {
-    /// Records the arrival of a probe result that shows whether its target is up or down.
-    ///
-    /// `row` is the result's agent-target pair. It is `None` if the result is part of a backlog or
-    /// its target is unknown.
-    pub(super) fn record_usable_result(&mut self, row: Option<RowNo>, now: Wall) {
-        let (_, mut shortest_interval) = self.last_usable_result;
-        if let Some(row) = row {
-            let interval = self.rows[row].target.interval;
-            shortest_interval = if self.is_receiving_results(now) {
-                shortest_interval.min(interval)
-            } else {
-                interval
-            };
-        }
-        self.last_usable_result = (now, shortest_interval);
-    }
-
-    /// Returns whether conclusive probe results are still arriving at the expected rate.
-    fn is_receiving_results(&self, now: Wall) -> bool {
-        let (last_result_at, shortest_interval) = self.last_usable_result;
-        now.since(last_result_at) < stale_after(shortest_interval)
-    }
-
-    /// Returns whether a target is currently known to be responding.
-    pub fn is_up(&self, target: &Name) -> bool {
-        self.plan.target_index(target).and_then(|target| self.answers(target)) == Some(true)
-    }
-
-    /// Returns whether a target is responding, or `None` if that is unknown or no agent has
-    /// reported on it since the manager started.
-    fn answers(&self, target: TargetNo) -> Option<bool> {
-        let is_reported = self.plan.rows_of(target).any(|row| self.rows[row].reported);
-        if is_reported { self.timelines.target(target).state().is_responding() } else { None }
-    }
-
-    /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
-    /// fleet.
-    pub(super) fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
-        Some(match subject {
-            Subject::Target(name) => SubjectIndex::Target(self.plan.target_index(name)?),
-            Subject::Certificate(name) => SubjectIndex::Certificate(self.plan.target_index(name)?),
-            Subject::Agent(name) => SubjectIndex::Agent(*self.agent_nos.get(name)?),
-            Subject::Locations(name) => SubjectIndex::PartialOutage(self.plan.target_index(name)?),
-            Subject::Manager(_)
-            | Subject::Receiver(_)
-            | Subject::Export(_)
-            | Subject::Coverage(_) => return None,
-        })
-    }
-
-    /// Returns the last announced condition of the target, agent or other `subject`. Returns
-    /// `None` if the subject is muted, or if no current results confirm the condition, as is the
-    /// case right after a restart.
-    fn fact(&self, subject: SubjectIndex) -> Option<TimedCondition> {
-        if subject.target().is_some_and(|target| self.targets[target].muted.is_some()) {
-            return None;
-        }
-        match subject {
-            SubjectIndex::Target(target) => {
-                self.answers(target).and(self.targets[target].announced)
-            }
-            SubjectIndex::Certificate(target) => {
-                self.certificate(target).and(self.targets[target].certificate)
-            }
-            SubjectIndex::PartialOutage(target) => self.confirmed_partial_outage(target),
-            SubjectIndex::Agent(agent) => self.fact_of_agent(agent),
-        }
-    }
-
-    /// Returns an agent's last announced condition, or `None` if the agent is muted or the
-    /// condition is unconfirmed.
-    ///
-    /// Confirmation applies only to agents that have anchors, which are targets that test the
-    /// agent's uplink. `Fine` is confirmed if the agent has sent a result for at least one anchor.
-    /// `UplinkDown` additionally requires at least one anchor to be unmuted. Other conditions need
-    /// no confirmation.
-    fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
-        let announced = self.agents[agent].announced?;
-        if self.agents[agent].muted.is_some() {
-            return None;
-        }
-        let anchors = &self.plan.anchors[agent];
-        if anchors.is_empty() {
-            return Some(announced);
-        }
-
-        let has_reported = anchors.iter().any(|row| self.rows[*row].reported);
-        let mut targets = anchors.iter().map(|row| &self.targets[self.plan.target_of(*row)]);
-        let is_confirmed = match announced.condition {
-            Condition::UplinkDown => has_reported && targets.any(|anchor| anchor.muted.is_none()),
-            Condition::Fine => has_reported,
-            _ => true,
-        };
-        is_confirmed.then_some(announced)
-    }
-
-    /// Returns the target's status as seen by each agent, omitting agents that have reported
-    /// nothing about it.
-    fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
-        let mut views = Vec::new();
-        for row_no in self.plan.rows_of(target) {
-            let row = &self.rows[row_no];
-            let state = self.timelines.row(row_no).state();
-            if row.last.is_some() || state != State::Unknown {
-                views.push(AgentView {
-                    name: row.agent.clone(),
-                    state: state.to_string(),
-                    why: row.last.as_ref().and_then(|last| last.why),
-                });
-            }
-        }
-        views
-    }
-}
-
-fn is_failing(fact: Option<TimedCondition>) -> bool {
-    fact.is_some_and(|fact| !fact.is_fine())
 }
 
 #[cfg(test)]

@@ -1,147 +1,109 @@
 //! The board: the manager's in-memory view of the current state of all targets and agents.
 //!
-//! The board has one *row* for each pair of a target and an agent that probes it. Its inputs are
-//! the agents' records ([`Board::record`]), the latest results that an agent sends ahead of its
-//! backlog ([`Board::apply_latest_results`]) and changes in the agents' connections ([`Board::set_link`]).
-//! Records and results only update their rows and mark them dirty.
+//! [`Board`] only coordinates its parts. Each part owns its state, and reads only those before it:
 //!
-//! Decisions about targets are made in evaluation rounds. [`Board::settle`] recomputes the
-//! timelines of the dirty rows, combines them into a state per target according to its quorum rule,
-//! and emits an [`Event`] for each condition that differs from the one last announced. Displays
-//! read the outcome as a [`Snapshot`], and alert receivers read it through [`AlertSource`].
+//! | part | state |
+//! |---|---|
+//! | `rows` | each agent's results for each target, and the timelines that follow from them |
+//! | `agents` | connections, positions in the streams of records, uplinks and sites |
+//! | `targets` | what has been announced about each target, and its finished outages |
+//! | `unassigned` | the targets that no agent probes |
+//! | `event` | the event log |
+//!
+//! The inputs are the agents' records ([`Board::record`]), the latest results that an agent sends
+//! ahead of its backlog ([`Board::apply_latest_results`]) and changes in the agents' connections
+//! ([`Board::set_link`]). Decisions are made in evaluation rounds: [`Board::settle`] updates the
+//! timelines that have new input, and emits an [`Event`] for each condition that differs from the
+//! one last announced. Displays read the outcome as a [`Snapshot`], and alert receivers read it
+//! through [`AlertSource`].
 //!
 //! The board performs no I/O and takes the time as an argument. Unless noted otherwise, times are
 //! on the manager's clock: an agent's timestamps are corrected for clock skew on the way in.
 
-mod announce;
+mod agents;
+mod announced;
+mod blind_spots;
 mod change_text;
+mod clock_step;
 mod conditions;
-mod dirty_set;
-mod downtime;
 mod event;
-mod guesses;
-mod link_state;
-mod live_row;
 mod networks;
-mod origin;
-mod partial_outage;
-mod reload;
+mod result_flow;
 pub mod rounds;
+mod rows;
+mod saved;
 mod shared_agent;
-mod sight;
-mod site;
 mod snapshot;
+mod subject;
+mod targets;
 mod unassigned;
+mod zones;
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use crate::base::time_zone::Zone;
-use crate::manager::evaluate::fleet_timelines::FleetTimelines;
-use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
-use crate::manager::evaluate::record_router::RecordRouter;
-use crate::manager::silences::Cause;
-use crate::model::config::{Catalogue, Matcher};
+use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::silences::{Cause, Muted};
+use crate::model::alert::{Change, Subject};
+use crate::model::config::{Catalogue, Fleet};
+use crate::model::maintenance::{Pattern, Span};
 use crate::model::record::{Body, Record};
-use crate::model::{Epoch, Id, Name, Sample, Wall};
+use crate::model::{Epoch, Id, Name, Wall};
 use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
-use crate::model::alert::Subject;
 pub use crate::model::alert::{Condition, TimedCondition};
-use announce::AnnouncedTarget;
-pub use announce::FinishedOutage;
-pub use change_text::{MAX_LISTED_NAMES, describe_observers, describe_slow_criteria};
+use agents::Agents;
+pub(crate) use agents::{AWAY_AFTER, Origin};
+pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
+use blind_spots::BlindSpots;
+pub(crate) use blind_spots::{BlindSpot, Visibility};
+pub use change_text::{describe_observers, describe_slow_criteria};
+use clock_step::ClockStep;
 pub use conditions::{AlertSource, BoardView};
-use dirty_set::DirtySet;
-pub use event::{Event, SavedAnnouncements};
-pub(crate) use link_state::AWAY_AFTER;
-pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS};
-pub use live_row::RowState;
-use live_row::{LiveRow, RowResult};
+pub use event::Event;
+use event::EventLog;
+use networks::Networks;
 pub(crate) use networks::ProbedFrom;
-pub(crate) use origin::Origin;
-pub use partial_outage::PARTIAL_OUTAGE_DELAY;
+use result_flow::ResultFlow;
+pub use rows::RowState;
+use rows::Rows;
+pub use saved::{FinishedOutage, SavedAnnouncements};
 pub(crate) use shared_agent::VisibleTrouble;
-pub(crate) use sight::{BlindSpot, Visibility};
-use site::LiveSite;
 pub use snapshot::{
     AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
 };
-use unassigned::UnassignedTarget;
+use subject::SubjectIndex;
+pub use targets::PARTIAL_OUTAGE_DELAY;
+use targets::{Evidence, Round, Targets};
+use unassigned::Unassigned;
+use zones::Zones;
 
 #[cfg(not(test))]
 #[doc(hidden)]
 pub use crate::compat::in_manager_board::*;
 
-/// Maximum number of recent results kept per agent and target, for statistics and the sparkline.
-const RECENT_MAX: usize = 128;
-
-/// The state of an agent, excluding its results for individual targets.
-#[derive(Debug, Default)]
-struct LiveAgent {
-    name: Name,
-    /// The groups that the agent belongs to.
-    groups: Vec<Name>,
-    /// The reason why one of the agent's groups is muted, or `None` if none of them is.
-    muted: Option<Cause>,
-    link: Option<LinkState>,
-    /// The condition that was last announced for the agent.
-    announced: Option<TimedCondition>,
-    /// Determines which target each of the agent's records belongs to.
-    matcher: Matcher,
-    /// Routes each of the agent's records to the targets that it concerns.
-    records: RecordRouter,
-    /// The epoch and sequence number of the most recently received record.
-    newest: Option<(Epoch, u64)>,
-    /// The epoch and sequence number of the last record in the agent's backlog, or `None` once that
-    /// record has arrived.
-    awaited_record: Option<(Epoch, u64)>,
-    /// When the agent's uplink went down. Cleared as soon as one of the targets that test the
-    /// uplink is up again.
-    uplink_down: Option<Wall>,
-    /// Whether the agent has reported a probe result or a skipped probe since it was last
-    /// disconnected.
-    has_delivered: bool,
-    /// When the agent's most recent result arrived.
-    result_at: Option<Wall>,
-    /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
-    /// woke from sleep.
-    resumed_at: Wall,
-    site: LiveSite,
-    guess: Option<guesses::Guess>,
-}
-
 /// The current state of all targets and agents, and the most recent events.
 #[derive(Debug, Default)]
 pub struct Board {
-    /// The agents, in fleet file order.
-    agents: Vec<LiveAgent>,
-    agent_nos: HashMap<Name, AgentNo>,
-    /// One entry per agent-target pair, sorted by target name and then by agent name.
-    rows: Vec<LiveRow>,
-    /// The last announced state of each target, sorted by target name like the targets in `plan`.
-    targets: Vec<AnnouncedTarget>,
-    /// The targets that no agent probes, sorted by name.
-    unassigned: Vec<UnassignedTarget>,
-    plan: FleetLayout,
-    timelines: FleetTimelines,
-    dirty: DirtySet,
-    /// The most recent events, oldest first.
-    events: VecDeque<Arc<Event>>,
-    /// The sequence number that was last assigned to a finished outage. Muted and suppressed
-    /// outages are not numbered.
-    ended: u64,
-    /// The recent events and last announced states that were saved before the manager restarted, if
-    /// any. They are kept here until the first fleet configuration is applied.
-    saved_state: Option<SavedAnnouncements>,
+    rows: Rows,
+    agents: Agents,
+    targets: Targets,
+    unassigned: Unassigned,
+    events: EventLog,
+    results: ResultFlow,
+    zones: Zones,
     catalogue: Arc<Catalogue>,
-    /// Finished outages of removed targets, kept so that they are not announced again if the target
-    /// is added back.
-    removed_outages: Vec<(Name, FinishedOutage)>,
-    /// Whether stored results are still being replayed. Evaluation is paused meanwhile, so that
-    /// nothing is decided from partial data.
+    /// The state that was saved before the manager restarted, until the first fleet is applied.
+    saved_state: Option<SavedAnnouncements>,
+    /// The silences and maintenance windows that were active in the last evaluation round. `None`
+    /// forces the next round to recompute which targets and agents are muted.
+    active_mutes: Option<Vec<(Cause, Vec<Pattern>)>>,
+    /// When the first fleet was applied, or zero if none has been applied yet.
+    started_at: Wall,
+    /// Whether the records come from a replay of stored history instead of from live agents.
+    is_rehearsal: bool,
+    /// Pauses evaluation, so that nothing is decided from a partly replayed history.
     pub is_loading_history: bool,
     /// The condition of each alert receiver and export, or `None` if it is unknown. The string
     /// gives the reason if the receiver or export is failing.
@@ -149,41 +111,91 @@ pub struct Board {
     /// The manager's name while it is storing incoming results, and `None` otherwise. It is used to
     /// report that the manager is healthy.
     pub storing_manager: Option<Name>,
-    /// The fleet's time zone.
-    zone: Zone,
-    /// The time zones of the groups that have their own.
-    group_zones: HashMap<Name, Zone>,
-    /// When the first fleet configuration was applied, or zero if none has been applied yet.
-    started_at: Wall,
-    /// When the manager's host last woke from sleep. Zero means never.
-    woke_at: Wall,
-    /// The arrival time of the last result that showed a target to be up or down, and the shortest
-    /// probe interval of the targets that produce such results. Together, they determine when the
-    /// next result is overdue.
-    last_usable_result: (Wall, Duration),
-    /// Whether the records come from a replay of stored history instead of from live agents.
-    pub(crate) is_rehearsal: bool,
-    /// The time from which the stored history was replayed. The timelines are incomplete before
-    /// this time.
-    replayed_from: Wall,
-    /// Whether any target's `gaps` have changed since [`Board::saved_announcements`] was last
-    /// written to disk. A gap is a part of an outage that doesn't count as downtime.
+    /// Whether the parts of outages that don't count as downtime have changed since
+    /// [`Board::saved_announcements`] was last written to disk.
     pub(crate) has_unsaved_gaps: bool,
 }
 
+/// Setup, saving and restoring.
 impl Board {
-    fn agent_mut(&mut self, name: &Name) -> Option<&mut LiveAgent> {
-        Some(&mut self.agents[*self.agent_nos.get(name)?])
+    /// Creates a board for a replay of stored history.
+    pub(crate) fn for_rehearsal() -> Board {
+        Board { agents: Agents::for_rehearsal(), is_rehearsal: true, ..Board::default() }
     }
 
-    /// Returns the name of the agent that last connected with `id`.
-    pub fn agent_name_by_id(&self, id: Id) -> Option<&Name> {
-        self.agents
-            .iter()
-            .find(|agent| agent.link.as_ref().is_some_and(|link| link.id == Some(id)))
-            .map(|agent| &agent.name)
+    /// Creates a `Board` from the state that was saved before a restart. It has no fleet yet.
+    pub fn from_saved(mut saved: SavedAnnouncements) -> Board {
+        let events = EventLog::from_saved(std::mem::take(&mut saved.events));
+        let targets = Targets::after_outage(saved.ended);
+        Board { events, targets, saved_state: Some(saved), ..Board::default() }
     }
 
+    /// Returns the recent events and announced conditions, to be saved for [`Board::from_saved`].
+    pub fn saved_announcements(&self) -> SavedAnnouncements {
+        // Start from the announcements that were read from disk at startup, so that they aren't
+        // lost if no fleet has been loaded yet.
+        let mut saved = self.saved_state.clone().unwrap_or_default();
+        saved.events = self.events.after(0);
+        if self.target_count() > 0 {
+            saved.named_at = Some(self.catalogue.stamp());
+        }
+        self.targets.save(&mut saved);
+        saved.uplink_down.extend(self.agents.uplink_outages());
+        saved
+    }
+
+    /// Applies a new fleet configuration.
+    ///
+    /// A renamed target keeps its state, but a renamed agent does not.
+    pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
+        if self.started_at == Wall(0) {
+            self.started_at = now;
+        }
+        let catalogue = fleet.catalogue();
+        let named_at = std::mem::replace(&mut self.catalogue, Arc::clone(&catalogue)).stamp();
+        let rename = |name: &Name| catalogue.current_name(name, named_at);
+
+        self.zones = Zones::new(fleet);
+        self.active_mutes = None;
+        self.events.redact_forgotten(&catalogue);
+        self.rows.set_fleet(fleet, &catalogue, rename, now);
+        self.agents.set_fleet(fleet, &catalogue);
+        self.targets.set_fleet(&self.rows, rename);
+        self.unassigned.set_fleet(fleet, self.rows.layout(), now);
+
+        if let Some(saved) = self.saved_state.take() {
+            let named_at = saved.named_at.unwrap_or_default();
+            self.targets.restore(&self.rows, &saved, |name| catalogue.current_name(name, named_at));
+            self.agents.restore_uplink_outages(&saved.uplink_down);
+        }
+    }
+
+    /// Sets the start of the agent's timelines to `since`. Call this before replaying the agent's
+    /// history from that time.
+    pub fn set_replay_start(&mut self, agent: &Name, since: Wall) {
+        self.rows.set_replay_start(self.agents.find(agent), since);
+    }
+
+    /// Restores the state of one target as `agent` saw it at `saved_at`, before the manager
+    /// restarted.
+    pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
+        let target = self.catalogue.current_name(&state.target, saved_at);
+        let agent = self.agents.find(agent);
+        if let Some(row) = agent.and_then(|agent| self.rows.layout().row(agent, &target)) {
+            self.rows.restore(row, state);
+        }
+    }
+
+    /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved
+    /// so that [`Board::restore_row`] can restore them after a restart.
+    pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
+        let Some(agent) = self.agents.find(agent) else { return Vec::new() };
+        self.rows.of_agent(agent).filter_map(|row| self.rows[row].saved_state()).collect()
+    }
+}
+
+/// Inputs.
+impl Board {
     /// Applies an agent's latest result for each target. `seq` is the sequence number of the
     /// agent's newest record when it sent them.
     ///
@@ -197,22 +209,8 @@ impl Board {
         entries: &[TargetNow],
         now: Wall,
     ) {
-        let Some(agent) = self.agent_mut(name) else { return };
-        let is_behind = match agent.newest {
-            Some((newest_epoch, newest)) if newest_epoch == epoch && newest > seq => return,
-            newest => newest != Some((epoch, seq)),
-        };
-        agent.awaited_record = is_behind.then_some((epoch, seq));
-        let manager_time = agent.clock(now);
-        for entry in entries {
-            let matcher = &self.agents[self.agent_nos[name]].matcher;
-            let target = matcher.target_at(&entry.target, &entry.address, now);
-            if let Some(row) = target.and_then(|target| self.row_of(name, &target.label)) {
-                let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
-                let latest = RowResult::new(entry.at, entry.us, failure);
-                self.rows[row].apply_latest_result(latest, entry.since, &manager_time, is_behind);
-                self.dirty.mark_dirty(row, &mut self.rows[row]);
-            }
+        if let Some(agent) = self.agents.find(name) {
+            self.agents.apply_latest_results(&mut self.rows, agent, (epoch, seq), entries, now);
         }
     }
 
@@ -220,9 +218,8 @@ impl Board {
     /// an agent is restored from a snapshot, because its new results would otherwise be ignored as
     /// outdated.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
-        let Some(agent) = self.agent_mut(name) else { return };
-        if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
-            agent.newest = Some((epoch, seq));
+        if let Some(agent) = self.agents.find(name) {
+            self.agents.rewind(agent, epoch, seq);
         }
     }
 
@@ -237,24 +234,17 @@ impl Board {
         manager_time: impl Fn(Wall) -> Wall,
         now: Wall,
     ) {
-        let row = self.replay_record(name, epoch, record, |at| manager_time(at).min(now), now);
-        if let Some(row) = row {
-            let link = self.agents[self.plan.agents[row]].link.as_ref();
-            let connected = link.is_some_and(|link| link.connected);
-            let row = &mut self.rows[row];
-            row.reported = true;
-            if connected {
-                // Use the arrival time rather than the record's timestamp, because the agent's
-                // clock may be wrong. A live record shows that the target is being probed right
-                // now.
-                row.last_seen = row.last_seen.max(Some(now));
-            }
+        let agent = self.agents.find(name);
+        let mut row = None;
+        if let Some(agent) = agent {
+            let manager_time = |at| manager_time(at).min(now);
+            row = self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now);
+            self.agents.record_arrival(&mut self.rows, agent, record, row, now);
         }
-        self.record_delivery(name, &record.body, now);
         if let Body::Result(sample) = &record.body {
-            let has_uplink = self.agent_mut(name).is_some_and(|agent| agent.uplink_down.is_none());
+            let has_uplink = agent.is_some_and(|agent| self.agents[agent].uplink_down.is_none());
             if sample.ok() || sample.is_waiting() || (has_uplink && !sample.is_unknown()) {
-                self.record_usable_result(row, now);
+                self.results.record(row.map(|row| self.rows[row].target.interval), now);
             }
         }
     }
@@ -269,165 +259,318 @@ impl Board {
         name: &Name,
         epoch: Epoch,
         record: &Record,
-        mut manager_time: impl FnMut(Wall) -> Wall,
+        manager_time: impl FnMut(Wall) -> Wall,
         now: Wall,
     ) -> Option<RowNo> {
-        let agent_no = *self.agent_nos.get(name)?;
-        let agent = &mut self.agents[agent_no];
-        let layout = &self.plan;
-        let recorded_at = manager_time(record.at);
-        agent.newest = Some((epoch, record.seq));
-        agent.matcher.observe(epoch, record, recorded_at, &mut |_, _| None);
-
-        agent.site.apply_record(epoch, record, recorded_at);
-
-        let mut result_row = None;
-        let has_restarted = agent.records.route(
-            record,
-            manager_time,
-            |target: &Name, at| layout.row(agent_no, &agent.matcher.target(target, at)?.label),
-            |row| layout.targets[layout.target_of(row)].host,
-            &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
-                let row = &mut self.rows[row_no];
-                row.apply_record(at.min(now), row_record);
-                if let Some(sample) = sample {
-                    row.apply_sample(sample);
-                    result_row = Some(row_no);
-                }
-                self.dirty.mark_dirty(row_no, row);
-            },
-        );
-
-        let was_behind = agent.awaited_record.is_some();
-        let has_caught_up = agent
-            .awaited_record
-            .is_some_and(|(awaited, seq)| awaited == epoch && record.seq >= seq);
-        if has_caught_up {
-            agent.awaited_record = None;
-        }
-
-        if let Body::Note { target, text, .. } = &record.body {
-            let matched = agent.matcher.target(target, recorded_at);
-            if let Some(row) = matched.and_then(|matched| layout.row(agent_no, &matched.label)) {
-                self.rows[row].note = (!text.is_empty()).then(|| text.as_str().into());
-            }
-        }
-        if has_restarted {
-            self.update_rows_of(name, |row| {
-                row.timeline.mark_stale_if_overdue(recorded_at.min(now))
-            });
-        }
-        if has_caught_up {
-            self.update_rows_of(name, LiveRow::caught_up);
-        }
-        if was_behind { None } else { result_row }
+        let agent = self.agents.find(name)?;
+        self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now)
     }
 
     /// Updates the state of an agent's connection, and emits an event if its condition changed.
     pub fn set_link(&mut self, agent: &Name, link: LinkState, now: Wall) {
-        if let Some(agent) = self.agent_nos.get(agent).copied() {
-            self.log_repeated_disconnect(agent, &link, now);
-            self.agents[agent].track_absence(&link);
-            self.agents[agent].has_delivered &= link.connected;
-            self.agents[agent].link = Some(link);
-            self.update_uplink(agent);
-            self.announce_agent(agent, now);
+        let Some(agent) = self.agents.find(agent) else { return };
+        if let Some(notice) = self.agents.set_link(&self.rows, agent, link) {
+            self.log_event(notice, now);
         }
-    }
-
-    /// Sets the start of the agent's timelines to `since`. Call this before replaying the agent's
-    /// history from that time.
-    pub fn set_replay_start(&mut self, agent: &Name, since: Wall) {
-        self.replayed_from = self.replayed_from.max(since);
-        self.update_rows_of(agent, |row| row.timeline.set_start(since));
-    }
-
-    /// Applies `change` to every agent-target pair that involves `agent`, and queues those targets
-    /// for re-evaluation.
-    fn update_rows_of(&mut self, agent: &Name, change: impl Fn(&mut LiveRow)) {
-        let rows = (0..).map(RowNo).zip(&mut self.rows).filter(|(_, row)| row.agent == *agent);
-        for (no, row) in rows {
-            change(row);
-            self.dirty.mark_dirty(no, row);
-        }
-    }
-
-    /// Restores the state of one target as `agent` saw it at `saved_at`, before the manager
-    /// restarted.
-    pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
-        if let Some(row) = self.row_of(agent, &self.catalogue.current_name(&state.target, saved_at))
-        {
-            let timeline = &mut self.rows[row].timeline;
-            timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
-            timeline.restore(state.verdict, state.since);
-            self.dirty.mark_dirty(row, &mut self.rows[row]);
-        }
-    }
-
-    /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved
-    /// so that [`Board::restore_row`] can restore them after a restart.
-    pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
-        self.rows
-            .iter()
-            .filter(|row| row.agent == *agent)
-            .filter_map(LiveRow::saved_state)
-            .collect()
+        self.announce_agent(agent, now);
     }
 
     /// Shifts the stored timestamps after the manager's clock was stepped by `by_ms` milliseconds,
     /// so that elapsed times stay correct.
-    ///
-    /// A forward step doesn't affect timestamps from before the manager started. Such a step is
-    /// typical of a host without a real-time clock, which boots with its clock in the past and then
-    /// corrects it. The timestamps saved before the reboot are already correct.
     pub fn shift_times(&mut self, by_ms: i64) {
-        let since = if by_ms > 0 { self.started_at } else { Wall(0) };
-        for row in &mut self.rows {
-            row.shift_times(since, by_ms);
-        }
+        let step = ClockStep::new(by_ms, self.started_at);
+        step.shift([&mut self.started_at]);
+        self.active_mutes = None;
+        self.rows.shift_times(step);
+        self.agents.shift_times(step);
+        self.targets.shift_times(step);
+        self.unassigned.shift_times(step);
+    }
 
-        let mut times = vec![&mut self.started_at, &mut self.woke_at];
-        for agent in &mut self.agents {
-            times.extend(agent.announced.as_mut().map(|fact| &mut fact.since));
-            times.extend(&mut agent.uplink_down);
-            times.extend(&mut agent.result_at);
-            times.push(&mut agent.resumed_at);
-            times.extend(&mut agent.site.lost_at);
+    /// Tells the board that the manager's host has resumed after being suspended or paused. A
+    /// rehearsal ignores this, because it skips idle rounds.
+    fn wake(&mut self, now: Wall) {
+        if !self.is_rehearsal {
+            self.agents.wake(now);
         }
-        for target in &mut self.targets {
-            times.extend(target.announced.as_mut().map(|fact| &mut fact.since));
-            times.extend(&mut target.held_since);
-            times.extend(&mut target.lost_at);
-            times.extend(&mut target.differs_since);
-            times.extend([&mut target.visible_at, &mut target.unmuted_at]);
-            // Shift finished outages by the clock step too. If they no longer matched the shifted
-            // timelines, they would be mistaken for new outages and announced again.
-            for outage in &mut target.finished_outages {
-                times.extend([&mut outage.from, &mut outage.until]);
-            }
-            for gap in &mut target.gaps {
-                times.extend([&mut gap.from, &mut gap.until]);
-            }
-        }
-        times.extend(self.unassigned.iter_mut().map(|target| &mut target.since));
-        for time in times {
-            // Don't shift a zero timestamp, which means "never".
-            if *time >= since && *time > Wall(0) {
-                *time = time.offset_by(by_ms);
-            }
-        }
-        self.mark_all_dirty();
+    }
+
+    /// Adds an informational event, which is not about a change in the state of a target or agent.
+    pub fn log_event(&mut self, text: String, now: Wall) {
+        self.events.push(&text, None, now);
     }
 }
 
-impl LiveAgent {
-    /// Returns a function that converts the agent's timestamps to the manager's clock, capped at
-    /// `now`.
+/// Evaluation.
+impl Board {
+    /// Evaluates everything that has changed, emits the resulting events, and returns whether there
+    /// were any.
     ///
-    /// Small clock offsets are ignored, so that displayed times match those in the records.
-    fn clock(&self, now: Wall) -> impl Fn(Wall) -> Wall + use<> {
-        let ahead_ms = self.link.as_ref().and_then(LinkState::clock_skew_ms).unwrap_or(0);
-        move |at| at.offset_by(ahead_ms.saturating_neg()).min(now)
+    /// Call this after records have arrived, and at least once a second. Does nothing while stored
+    /// history is being loaded.
+    pub fn settle(&mut self, now: Wall, muted: &Muted<'_>) -> bool {
+        if self.is_loading_history {
+            return false;
+        }
+        let previous_event = self.last_event();
+        self.run_round(now, muted);
+        // Run the consistency check only occasionally. It re-evaluates everything, so running it in
+        // every round would hide bugs in the timers that trigger re-evaluation.
+        #[cfg(test)]
+        if now.0 / 1_000 % 5 == 0 {
+            self.check_round(now, muted);
+        }
+        self.last_event() > previous_event
+    }
+
+    /// Returns whether any agent-target pair is waiting to be re-evaluated.
+    pub fn has_changes(&self) -> bool {
+        self.rows.has_dirty()
+    }
+
+    /// Returns the time until which evaluation can be skipped, provided that no new input arrives.
+    /// Returns `None` if an evaluation is needed now.
+    pub fn idle_until(&mut self) -> Option<Wall> {
+        if self.has_changes() || self.agents.has_uplink_change(&self.rows) {
+            return None;
+        }
+        let next_timer = self.targets.idle_until()?;
+        Some(self.rows.next_stale_at().map_or(next_timer, |at| at.min(next_timer)))
+    }
+
+    /// Returns the agents that should now be told that they are wrong to suspect an internet
+    /// outage. Call this in every evaluation round.
+    pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
+        self.agents.overrule_guesses(&self.rows, now)
+    }
+
+    /// Returns the period of the agent's latest disconnection, if it is assumed to be an outage at
+    /// the agent's location that no record explains. Each disconnection is returned only once.
+    pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
+        self.agents.take_unexplained_absence(self.agents.find(agent)?)
+    }
+
+    fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
+        let mut targets = self.targets.take_due(now);
+        targets.append(&mut self.rows.update_timelines(now));
+        for agent in self.agents.all() {
+            if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
+                self.log_event(notice, now);
+            }
+            self.announce_agent(agent, now);
+        }
+        self.update_mutes(now, muted);
+        for target in targets {
+            let evidence = Evidence { rows: &self.rows, agents: &self.agents };
+            let evaluation = self.targets.evaluate(target, Round { evidence, muted, now });
+            self.has_unsaved_gaps |= evaluation.has_new_gaps;
+            for change in evaluation.changes {
+                self.log_change(change, now);
+            }
+        }
+    }
+
+    fn announce_agent(&mut self, agent: AgentNo, now: Wall) {
+        if let Some(change) = self.agents.announce(&self.rows, agent, now) {
+            self.log_change(change, now);
+        }
+    }
+
+    /// Updates which targets and agents are muted, if the active silences or maintenance windows
+    /// have changed.
+    fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
+        let active =
+            muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
+        if self.active_mutes.as_ref() != Some(&active) {
+            self.active_mutes = Some(active);
+            self.targets.update_mutes(&self.rows, muted, now);
+            self.unassigned.update_mutes(muted, now);
+            self.agents.update_mutes(muted);
+        }
+    }
+
+    /// Adds an event that describes `change` to the event log. If the affected target is muted, the
+    /// reason for muting it is appended to the event's text.
+    fn log_change(&mut self, change: Change, now: Wall) {
+        let change = self.without_gaps(change);
+        let mut text = change_text::describe_change(self, &change, now);
+        let target = self.find_subject(&change.subject).and_then(SubjectIndex::target);
+        if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
+            text += &format!(" ({cause})");
+        }
+        self.events.push(&text, Some(change), now);
+    }
+
+    /// Asserts that a full evaluation finds nothing that the incremental round missed.
+    #[cfg(test)]
+    fn check_round(&mut self, now: Wall, muted: &Muted<'_>) {
+        let capture_state = |board: &Board| {
+            let agents = board.agents.iter().map(|agent| (agent.announced, agent.uplink_down));
+            let targets = board.targets.all().map(|no| {
+                let target = &board.targets[no];
+                let changes = board.rows.timelines().target(no).changes.clone();
+                (target.announced, target.certificate, target.muted, changes)
+            });
+            (
+                board.last_sequence_numbers(),
+                board.targets.failing().clone(),
+                board.targets.lost().clone(),
+                agents.collect::<Vec<_>>(),
+                targets.collect::<Vec<_>>(),
+            )
+        };
+        let before = capture_state(self);
+        self.active_mutes = None;
+        self.rows.mark_all_dirty();
+        self.targets.mark_all_dirty();
+        self.run_round(now, muted);
+        assert_eq!(
+            capture_state(self),
+            before,
+            "the incremental update differs from a full evaluation"
+        );
+    }
+}
+
+/// Queries.
+impl Board {
+    /// Returns a snapshot with the details of all targets.
+    pub fn snapshot(&self, now: Wall) -> Snapshot {
+        self.snapshot_page(now, 0, usize::MAX)
+    }
+
+    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
+    /// display order. The totals still cover all targets.
+    pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
+        snapshot::snapshot_page(self, now, first, count)
+    }
+
+    /// Returns the agents in fleet file order, and the most recent events, oldest first.
+    pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
+        (snapshot::agent_statuses(self, now), self.events.after(0))
+    }
+
+    /// Returns the overall status of each of `targets`, with `None` for unknown names.
+    pub fn states<'n>(
+        &self,
+        targets: impl Iterator<Item = &'n Name>,
+        now: Wall,
+    ) -> Vec<Option<OverallStatus>> {
+        targets.map(|name| Some(snapshot::overall(self, self.find_target(name)?, now))).collect()
+    }
+
+    /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
+    /// the target's combined status. The result is empty if there is no such target.
+    pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
+        self.rows_named(target).map(|row| snapshot::row_status(self, row, overall, now)).collect()
+    }
+
+    /// Returns an `[agent name, warning]` pair for each agent whose latest probe of `target`
+    /// succeeded with a warning. The warnings must be escaped for display.
+    pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
+        let mut notes = Vec::new();
+        for row in self.rows_named(target).map(|row| &self.rows[row]) {
+            if let Some(note) = row.note.as_ref().filter(|_| row.last_probe_succeeded()) {
+                notes.push([row.agent.to_string(), note.to_string()]);
+            }
+        }
+        notes
+    }
+
+    /// Returns a target's most recent finished outages, in the order in which the manager learned
+    /// of them.
+    pub fn ended(&self, target: &Name) -> Vec<FinishedOutage> {
+        let Some(target) = self.find_target(target) else { return Vec::new() };
+        self.targets[target].finished_outages().to_vec()
+    }
+
+    /// Returns how many milliseconds of `span` don't count as downtime for `target`, because its
+    /// state was unknown or it was in a maintenance window that is excluded from uptime.
+    pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
+        self.find_target(target).map_or(0, |target| self.targets[target].uncounted_ms(span))
+    }
+
+    /// Returns whether a target is currently known to be responding.
+    pub fn is_up(&self, target: &Name) -> bool {
+        self.find_target(target).and_then(|target| self.rows.is_responding(target)) == Some(true)
+    }
+
+    /// Returns whether the manager started recently and is still waiting for some agent's first
+    /// report on a target.
+    pub fn has_just_started(&self, now: Wall) -> bool {
+        Evidence { rows: &self.rows, agents: &self.agents }
+            .awaits_first_reports(self.started_at, now)
+    }
+
+    /// Returns the number of targets that at least one agent probes.
+    pub fn target_count(&self) -> usize {
+        self.targets.all().len()
+    }
+
+    /// Returns the name of the agent that last connected with `id`.
+    pub fn agent_name_by_id(&self, id: Id) -> Option<&Name> {
+        self.agents
+            .iter()
+            .find(|agent| agent.link.as_ref().is_some_and(|link| link.id == Some(id)))
+            .map(|agent| &agent.name)
+    }
+
+    /// Returns the sequence numbers of the last event and the last finished outage.
+    ///
+    /// Both are needed to detect changes, because an outage can be recorded without an event.
+    pub fn last_sequence_numbers(&self) -> (u64, u64) {
+        (self.last_event(), self.targets.last_outage_no())
+    }
+
+    /// Returns the sequence number of the last event, or 0 if there is none.
+    pub fn last_event(&self) -> u64 {
+        self.events.last_no()
+    }
+
+    /// Returns the retained events with a sequence number greater than `since_no`, oldest first.
+    pub fn events_after(&self, since_no: u64) -> Vec<Arc<Event>> {
+        self.events.after(since_no)
+    }
+
+    /// Returns the targets that a new agent connecting from `origin` should not probe.
+    pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
+        Networks { rows: &self.rows, agents: &self.agents }.targets_to_pin(origin)
+    }
+
+    /// Returns the targets that have a private address and are probed from several networks.
+    pub(crate) fn ambiguous_targets(&self) -> Vec<ProbedFrom> {
+        Networks { rows: &self.rows, agents: &self.agents }.ambiguous_targets()
+    }
+
+    fn blind_spots(&self) -> BlindSpots<'_> {
+        let Board { rows, agents, targets, unassigned, is_rehearsal, .. } = self;
+        BlindSpots { rows, agents, targets, unassigned, is_rehearsal: *is_rehearsal }
+    }
+
+    fn find_target(&self, name: &Name) -> Option<TargetNo> {
+        self.rows.layout().target_index(name)
+    }
+
+    fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
+        SubjectIndex::find(subject, &self.rows, &self.agents)
+    }
+
+    fn rows_named(&self, target: &Name) -> impl Iterator<Item = RowNo> {
+        self.find_target(target).into_iter().flat_map(|target| self.rows.layout().rows_of(target))
+    }
+
+    /// If `change` ends a down or slow period, sets its `uncounted_ms` to the part of that period
+    /// that doesn't count as downtime. This is the time without measurements, plus the time in
+    /// maintenance windows that are excluded from uptime.
+    fn without_gaps(&self, mut change: Change) -> Change {
+        let Subject::Target(target) = &change.subject else { return change };
+        let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
+            && change.is.condition != change.was.condition;
+        if has_ended {
+            let span = Span { from: change.was.since, until: change.is.since };
+            change.uncounted_ms = self.uncounted_ms(target, span);
+        }
+        change
     }
 }
 

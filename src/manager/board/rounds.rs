@@ -48,12 +48,7 @@ impl Rounds {
         now: Wall,
         observe: impl FnOnce(&BoardView<'_>) -> Option<Wall>,
     ) -> bool {
-        let was_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
-        // A long gap between evaluation rounds means that the host was asleep. Ignore such gaps
-        // when replaying past results, because a replay skips idle rounds.
-        if was_paused && !board.is_rehearsal {
-            board.wake(now);
-        }
+        self.detect_sleep(board, now);
         let has_events = board.settle(now, muted);
         let deadline = now.after(MAX_ROUND_INTERVAL);
         let clock_went_back = deadline < self.observe_at;
@@ -61,6 +56,18 @@ impl Rounds {
             self.observe_at = observe(&BoardView { board, now }).unwrap_or(deadline).min(deadline);
         }
         has_events
+    }
+
+    /// Records that the round at `now` was left out on purpose, so that the gap is not mistaken for
+    /// sleep.
+    pub(crate) fn skip_round(&mut self, board: &mut Board, now: Wall) {
+        self.detect_sleep(board, now);
+    }
+
+    fn detect_sleep(&mut self, board: &mut Board, now: Wall) {
+        if self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN) {
+            board.wake(now);
+        }
     }
 
     /// Returns how long to wait before the next evaluation round, unless new input triggers one

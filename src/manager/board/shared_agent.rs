@@ -5,7 +5,8 @@
 //! addresses. A receiver that covers only some of the agent's targets must not see the other
 //! targets, and doesn't need to know about problems that affect only them.
 
-use super::{Board, LinkState};
+use super::agents::{Agents, LinkState};
+use super::rows::Rows;
 use crate::base::units::Host;
 use crate::model::config::Selection;
 use crate::model::{Name, Target};
@@ -23,25 +24,28 @@ pub enum VisibleTrouble {
     Unaffected,
 }
 
-impl Board {
-    /// Returns which of the problems of the agent `name` may be shown to a receiver that is
-    /// subscribed to the targets in `selection`. A restricted description covers only the most
-    /// severe problem that concerns those targets.
-    pub(super) fn visible_trouble(&self, name: &Name, selection: &Selection) -> VisibleTrouble {
-        let agent = self.agent_nos.get(name).map(|agent| &self.agents[*agent]);
-        let Some(link) = agent.and_then(|agent| agent.link.as_ref()) else {
-            return VisibleTrouble::All;
-        };
-        let targets = self.rows.iter().filter(|row| row.agent == *name).map(|row| &row.target);
-        let (selected, others): (Vec<&Target>, Vec<&Target>) =
-            targets.partition(|target| selection.has_target(&target.name));
-        if others.is_empty() {
-            return VisibleTrouble::All;
-        }
-        match restrict_link(link, &selected, selection).problems().next() {
-            Some(problem) => VisibleTrouble::Restricted(format!("agent {name} {problem}")),
-            None => VisibleTrouble::Unaffected,
-        }
+/// Returns which of the problems of the agent `name` may be shown to a receiver that is
+/// subscribed to the targets in `selection`. A restricted description covers only the most
+/// severe problem that concerns those targets.
+pub(super) fn visible_trouble(
+    agents: &Agents,
+    rows: &Rows,
+    name: &Name,
+    selection: &Selection,
+) -> VisibleTrouble {
+    let Some(agent) = agents.find(name) else { return VisibleTrouble::All };
+    let Some(link) = &agents[agent].link else {
+        return VisibleTrouble::All;
+    };
+    let targets = rows.of_agent(agent).map(|row| &rows[row].target);
+    let (selected, others): (Vec<&Target>, Vec<&Target>) =
+        targets.partition(|target| selection.has_target(&target.name));
+    if others.is_empty() {
+        return VisibleTrouble::All;
+    }
+    match restrict_link(link, &selected, selection).problems().next() {
+        Some(problem) => VisibleTrouble::Restricted(format!("agent {name} {problem}")),
+        None => VisibleTrouble::Unaffected,
     }
 }
 

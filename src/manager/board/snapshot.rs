@@ -7,11 +7,14 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Board, Event, FinishedOutage, LinkState, State};
+use super::Board;
+use super::agents::LinkState;
+use super::event::Event;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_count, format_latency};
 use crate::manager::evaluate::certificate::worst;
+use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::silences::Cause;
@@ -210,168 +213,137 @@ impl<'a> TargetStatus<'a> {
     }
 }
 
-impl Board {
-    /// Returns a snapshot with the details of all targets.
-    pub fn snapshot(&self, now: Wall) -> Snapshot {
-        self.snapshot_page(now, 0, usize::MAX)
+/// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
+/// display order. The totals still cover all targets.
+pub(super) fn snapshot_page(board: &Board, now: Wall, first: usize, count: usize) -> Snapshot {
+    let mut targets: Vec<(TargetNo, OverallStatus)> =
+        board.targets.all().map(|target| (target, overall(board, target, now))).collect();
+    // The sort is stable, so targets of equal severity stay in name order.
+    targets.sort_by_key(|(_, overall)| {
+        let severity =
+            if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
+        (severity, !overall.is_partly_down)
+    });
+
+    let mut rows = Vec::new();
+    for &(target, overall) in targets.iter().skip(first).take(count) {
+        rows.extend(
+            board.rows.layout().rows_of(target).map(|row| row_status(board, row, overall, now)),
+        );
     }
 
-    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
-    /// display order. The totals still cover all targets.
-    pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
-        let mut targets: Vec<(TargetNo, OverallStatus)> = TargetNo::all(&self.targets)
-            .map(|target| (target, self.overall(target, now)))
-            .collect();
-        // The sort is stable, so targets of equal severity stay in name order.
-        targets.sort_by_key(|(_, overall)| {
-            let severity =
-                if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
-            (severity, !overall.is_partly_down)
+    let (agents, events) = board.agents_and_events(now);
+    let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
+    Snapshot {
+        now,
+        zone: board.zones.of(None).clone(),
+        rows,
+        agents,
+        invited: Vec::new(),
+        events,
+        up: count_in(State::Up),
+        slow: count_in(State::Slow),
+        down: count_in(State::Down),
+        total: targets.len(),
+        unassigned: board.unassigned.all().len(),
+    }
+}
+
+/// Returns the status of each agent, in fleet file order.
+pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
+    let mut blindness = board.blind_spots().notes(now);
+    let mut agents = Vec::with_capacity(board.agents.all().len());
+
+    let mut losses = vec![Ratio::default(); board.agents.all().len()];
+    for row in board.rows.all() {
+        let agent = board.rows.layout().agents[row];
+        losses[agent] = [losses[agent], board.rows[row].current().loss().share()].into_iter().sum();
+    }
+    for ((agent, loss), anchors) in
+        board.agents.iter().zip(losses).zip(board.rows.layout().anchors.iter())
+    {
+        let link = agent.link.as_ref();
+        let path = link.filter(|link| link.connected).and_then(|link| link.path);
+        let is_away = link
+            .is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME);
+        agents.push(AgentStatus {
+            name: agent.name.clone(),
+            link: agent.link.clone(),
+            uplink_down: agent.uplink_down,
+            has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
+            is_lost: agent.uplink_down.is_some() || is_away,
+            loss,
+            blindness: blindness.remove(&agent.name).unwrap_or_default(),
+            is_guessing: anchors.is_empty() && path.is_some_and(|path| path.guessing),
         });
-
-        let mut rows = Vec::new();
-        for &(target, overall) in targets.iter().skip(first).take(count) {
-            rows.extend(self.plan.rows_of(target).map(|row| self.row_status(row, overall, now)));
-        }
-
-        let (agents, events) = self.agents_and_events(now);
-        let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
-        Snapshot {
-            now,
-            zone: self.zone.clone(),
-            rows,
-            agents,
-            invited: Vec::new(),
-            events,
-            up: count_in(State::Up),
-            slow: count_in(State::Slow),
-            down: count_in(State::Down),
-            total: targets.len(),
-            unassigned: self.unassigned.len(),
-        }
     }
+    agents
+}
 
-    /// Returns the agents in fleet file order, and the most recent events, oldest first.
-    pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
-        let mut blindness = self.blindness_notes(now);
-        let mut agents = Vec::with_capacity(self.agents.len());
-
-        let mut losses = vec![Ratio::default(); self.agents.len()];
-        for (agent, row) in self.plan.agents.iter().zip(&self.rows) {
-            losses[*agent] = [losses[*agent], row.current().loss().share()].into_iter().sum();
-        }
-        for ((agent, loss), anchors) in self.agents.iter().zip(losses).zip(self.plan.anchors.iter())
-        {
-            let link = agent.link.as_ref();
-            let path = link.filter(|link| link.connected).and_then(|link| link.path);
-            let is_away = link.is_some_and(|link| {
-                !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME
-            });
-            agents.push(AgentStatus {
-                name: agent.name.clone(),
-                link: agent.link.clone(),
-                uplink_down: agent.uplink_down,
-                has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
-                is_lost: agent.uplink_down.is_some() || is_away,
-                loss,
-                blindness: blindness.remove(&agent.name).unwrap_or_default(),
-                is_guessing: anchors.is_empty() && path.is_some_and(|path| path.guessing),
-            });
-        }
-        (agents, self.events.iter().cloned().collect())
+/// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
+/// combined status.
+pub(super) fn row_status(
+    board: &Board,
+    row_no: RowNo,
+    overall: OverallStatus,
+    now: Wall,
+) -> RowStatus {
+    let row = &board.rows[row_no];
+    let timeline = board.rows.timelines().row(row_no);
+    let state = timeline.state();
+    let last = row.last.as_ref();
+    RowStatus {
+        target: row.target.name.clone(),
+        address: row.target.full_address(),
+        agent: row.agent.clone(),
+        interval: row.target.interval,
+        first_within: row.target.interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,
+        state,
+        since: row.since(state, timeline),
+        flapping: timeline.flapping(now).is_some(),
+        at: last.map(|last| last.at),
+        us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
+        why: last.and_then(|last| last.why),
+        text: row.status_text(),
+        loss: row.current().loss().share(),
+        recent: row.recent.iter().copied().collect(),
+        certificate: row.certificate.clone(),
+        overall,
     }
+}
 
-    /// Returns the overall status of each of `targets`, with `None` for unknown names.
-    pub fn states<'n>(
-        &self,
-        targets: impl Iterator<Item = &'n Name>,
-        now: Wall,
-    ) -> Vec<Option<OverallStatus>> {
-        targets.map(|name| Some(self.overall(self.plan.target_index(name)?, now))).collect()
-    }
-
-    /// Returns a target's most recent finished outages, in the order in which the manager learned
-    /// of them.
-    pub fn ended(&self, target: &Name) -> Vec<FinishedOutage> {
-        let target = self.plan.target_index(target);
-        target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
-    }
-
-    /// Returns an `[agent name, warning]` pair for each agent whose latest probe of `target`
-    /// succeeded with a warning. The warnings must be escaped for display.
-    pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
-        let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
-        let mut notes = Vec::new();
-        for row in rows.into_iter().flatten().map(|no| &self.rows[no]) {
-            if let Some(note) = row.note.as_ref().filter(|_| row.last_probe_succeeded()) {
-                notes.push([row.agent.to_string(), note.to_string()]);
-            }
-        }
-        notes
-    }
-
-    /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
-    /// the target's combined status. The result is empty if there is no such target.
-    pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
-        let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
-        rows.into_iter().flatten().map(|row| self.row_status(row, overall, now)).collect()
-    }
-
-    /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
-    /// combined status.
-    fn row_status(&self, row_no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
-        let row = &self.rows[row_no];
-        let timeline = self.timelines.row(row_no);
-        let state = timeline.state();
-        let last = row.last.as_ref();
-        RowStatus {
-            target: row.target.name.clone(),
-            address: row.target.full_address(),
-            agent: row.agent.clone(),
-            interval: row.target.interval,
-            first_within: row.target.interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,
-            state,
-            since: row.since(state, timeline),
-            flapping: timeline.flapping(now).is_some(),
-            at: last.map(|last| last.at),
-            us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
-            why: last.and_then(|last| last.why),
-            text: row.status_text(),
-            loss: row.current().loss().share(),
-            recent: row.recent.iter().copied().collect(),
-            certificate: row.certificate.clone(),
-            overall,
-        }
-    }
-
-    /// Returns a target's status, combined across all its agents.
-    fn overall(&self, target: TargetNo, now: Wall) -> OverallStatus {
-        let timeline = self.timelines.target(target);
-        let state = timeline.state();
-        let since = match timeline.latest() {
-            Some((latest, since)) if latest == state => Some(since),
-            _ => self
-                .plan
-                .rows_of(target)
-                .filter(|row| self.timelines.row(*row).state() == state)
-                .filter_map(|row| self.rows[row].since(state, self.timelines.row(row)))
-                .max(),
-        };
-        let has_down_row =
-            self.plan.rows_of(target).any(|row| self.timelines.row(row).state() == State::Down);
-        OverallStatus {
-            state,
-            since,
-            flapping: timeline.flapping(now).is_some(),
-            muted: self.targets[target].muted,
-            is_waiting: self.is_waiting(target),
-            is_partly_down: state.is_responding() == Some(true) && has_down_row,
-            cert_due: self.targets[target].certificate.is_some_and(|fact| !fact.is_fine()),
-            partial_outage_since: self
-                .confirmed_partial_outage(target)
-                .filter(|fact| !fact.is_fine())
-                .map(|fact| fact.since),
-        }
+/// Returns a target's status, combined across all its agents.
+pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
+    let timeline = board.rows.timelines().target(target);
+    let state = timeline.state();
+    let since = match timeline.latest() {
+        Some((latest, since)) if latest == state => Some(since),
+        _ => board
+            .rows
+            .layout()
+            .rows_of(target)
+            .filter(|row| board.rows.timelines().row(*row).state() == state)
+            .filter_map(|row| board.rows[row].since(state, board.rows.timelines().row(row)))
+            .max(),
+    };
+    let has_down_row = board
+        .rows
+        .layout()
+        .rows_of(target)
+        .any(|row| board.rows.timelines().row(row).state() == State::Down);
+    OverallStatus {
+        state,
+        since,
+        flapping: timeline.flapping(now).is_some(),
+        muted: board.targets[target].muted,
+        is_waiting: board.rows.is_waiting(target),
+        is_partly_down: state.is_responding() == Some(true) && has_down_row,
+        cert_due: board.targets[target].certificate.problem().is_some(),
+        partial_outage_since: board.targets[target]
+            .partial_outage
+            .confirmed(&board.rows, target)
+            .filter(|timed| !timed.is_fine())
+            .map(|timed| timed.since),
     }
 }
 

@@ -19,47 +19,64 @@ use crate::sys::files::{self, KeyFile, KeyHolder};
 
 type Links = BTreeMap<Name, Arc<Link>>;
 
+/// A fleet for which every step that can fail has succeeded.
+struct PreparedFleet {
+    fleet: Fleet,
+    links: Links,
+}
+
+/// A fleet that has become the current one, so that any thread started for it sees it.
+struct InstalledFleet {
+    fleet: Arc<Fleet>,
+    links: Links,
+}
+
 impl Core {
-    /// Applies `fleet` to the in-memory target states, the agent connections and the agents'
-    /// configurations. The caller must hold the lock on [`Core::file`].
-    pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
+    /// Applies `fleet` to the board, the agents, the exports and the receivers. The caller must
+    /// hold the lock on [`Core::file`].
+    pub(super) fn apply(self: &Arc<Core>, fleet: Fleet) -> Result<()> {
+        let prepared = self.prepare(fleet)?;
+        let _evaluation = lock(&self.evaluation);
+        let installed = self.install(prepared);
+        self.configure_workers(&installed);
+
+        // Evaluate the targets now, so that the next query already sees their states.
+        let silences = self.silences();
+        let now = self.now();
+        self.board().settle(now, &silences.muted(&installed.fleet, now));
+        self.notifier.notify();
+        Ok(())
+    }
+
+    fn prepare(self: &Arc<Core>, mut fleet: Fleet) -> Result<PreparedFleet> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
         fleet.update_catalogue(self.now());
         let links = self.links_for(&fleet)?;
+        Ok(PreparedFleet { fleet, links })
+    }
 
-        let mut board = self.board();
-        board.set_fleet(&fleet, self.now());
-        board.is_loading_history = true;
-        drop(board);
+    /// Updates the state that depends on the fleet, and makes the fleet the current one.
+    fn install(&self, PreparedFleet { fleet, links }: PreparedFleet) -> InstalledFleet {
+        self.board().set_fleet(&fleet, self.now());
         self.replace_links(&fleet, &links);
         self.apply_renames(&fleet.catalogue);
         self.assign_heartbeat_secrets(&fleet);
         self.set_fleet(fleet);
-        self.board().is_loading_history = false;
+        InstalledFleet { fleet: self.fleet(), links }
+    }
 
-        let fleet = self.fleet();
-        let silences = self.silences();
-        // Configure the agents, exports and receivers only after `set_fleet`, because the threads
-        // that these steps start must see the new fleet.
-        for (name, link) in &links {
-            link.set_targets(self.configuration_of(&fleet, name));
+    /// Configures the agents, the exports and the receivers.
+    fn configure_workers(self: &Arc<Core>, InstalledFleet { fleet, links }: &InstalledFleet) {
+        for (name, link) in links {
+            link.set_targets(self.configuration_of(fleet, name));
         }
-        // Set up the exports first. Alert receivers also report on the health of exports, and would
-        // treat one that isn't set up yet as removed.
-        let exports = self.exports.set_rules(self, &fleet.export);
-        let alerts = self.receivers.set_rules(self, &fleet);
-        for outcome in [alerts, exports] {
-            let notices = outcome.unwrap_or_else(|error| vec![error.to_string()]);
-            for notice in notices {
+        for outcome in
+            [self.receivers.set_rules(self, fleet), self.exports.set_rules(self, &fleet.export)]
+        {
+            for notice in outcome.unwrap_or_else(|error| vec![error.to_string()]) {
                 self.notice(notice);
             }
         }
-
-        // Evaluate the targets now, so that the next query already sees their states.
-        let now = self.now();
-        self.board().settle(now, &silences.muted(&fleet, now));
-        self.notifier.notify();
-        Ok(())
     }
 
     /// Runs `change`, which modifies agent keys or invitations, and then reapplies the fleet so

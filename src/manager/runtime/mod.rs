@@ -59,6 +59,9 @@ pub struct Core {
     /// The lock on the data directory, until [`Core::watch_data_dir`] takes it over.
     lock: Mutex<Option<DirLock>>,
     file: Mutex<FleetFile>,
+    /// Held during an evaluation round and while a fleet is being applied, so that no round sees a
+    /// mixture of two fleets or a partly replayed history.
+    evaluation: Mutex<()>,
     links: Mutex<BTreeMap<Name, Arc<Link>>>,
     heartbeat_secrets: Mutex<heartbeats::CurrentSecrets>,
     pub receivers: Receivers,
@@ -95,6 +98,7 @@ impl Core {
             shared: Arc::new(Shared::load(options)?),
             lock: Mutex::new(lock),
             file: Mutex::default(),
+            evaluation: Mutex::default(),
             links: Mutex::default(),
             receivers: Receivers::default(),
             exports: Exports::default(),
@@ -304,6 +308,9 @@ impl Core {
     pub(super) fn evaluate_once(&self, rounds: &mut Rounds) {
         self.watch_clock();
         let now = self.now();
+        let Ok(_evaluation) = self.evaluation.try_lock() else {
+            return rounds.skip_round(&mut self.board(), now);
+        };
         let fleet = self.fleet();
         let silences = self.silences();
         let mut receivers = self.receivers.facts();

@@ -195,8 +195,7 @@ impl<'f> ReplayManager<'f> {
         link_changes: &'f [LinkChange],
         from: Wall,
     ) -> ReplayManager<'f> {
-        let mut board = Board::default();
-        board.is_rehearsal = true;
+        let mut board = Board::for_rehearsal();
         board.set_fleet(fleet, from);
         for agent in &fleet.agents {
             let link = LinkState { connected: true, since: from, ..LinkState::default() };

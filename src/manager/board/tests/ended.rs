@@ -65,8 +65,11 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
     assert_eq!(play.ended(360), ["web 10-40"]);
     let text = "web was down from 1970-01-12 13:46:50 to 13:47:20 UTC (30s)";
     assert_eq!(play.announced(), [text]);
-    let days =
-        play.board.describe_change(&Change::outage(name("web"), at(10), at(40_000)), at(40_000));
+    let days = change_text::describe_change(
+        &play.board,
+        &Change::outage(name("web"), at(10), at(40_000)),
+        at(40_000),
+    );
     assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h)");
     assert_eq!(play.ended(400).len(), 1);
     // A restart or a new fleet file does not note it again.

@@ -11,12 +11,9 @@ mod sites;
 mod uplink;
 
 use super::*;
-use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
-use crate::manager::silences::{Cause, Muted};
-use crate::model::alert::{Change, EventKind};
-use crate::model::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule, parse_fleet};
-use crate::model::maintenance::Pattern;
+use crate::model::alert::EventKind;
+use crate::model::config::{Contact, FleetAgent, FleetTarget, KeyRule, parse_fleet};
 use crate::model::{Failure, FailureKind, MonitoredTarget, Phases, Sample};
 
 pub fn name(text: &str) -> Name {
@@ -28,6 +25,48 @@ pub fn at(second: u64) -> Wall {
 }
 
 pub const E: Epoch = Epoch(1);
+
+/// Returns a fleet in which every agent probes every target every ten seconds.
+pub fn fleet(agents: &[&str], targets: &[&str], down_when: &str) -> Fleet {
+    let list = |names: &[&str], host: &str| {
+        let each = names.iter().zip(1..);
+        let each = each.map(|(n, port)| format!(r#"{{"name":"{n}","address":"{host}:{port}"}}"#));
+        each.collect::<Vec<_>>().join(",")
+    };
+    let text = format!(
+        r#"{{"agents":[{}],"defaults":{{"interval":"10s","slow":"200ms","down_when":{down_when}}},"targets":[{}]}}"#,
+        list(agents, "10.0.1.1"),
+        list(targets, "10.0.0.7")
+    );
+    parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+}
+
+pub(super) fn agents_of(fleet: &Fleet) -> Agents {
+    let mut agents = Agents::default();
+    agents.set_fleet(fleet, &fleet.catalogue());
+    agents
+}
+
+/// Returns the rows of `fleet` after some results. Each entry has an agent, a target, and a letter
+/// for every ten seconds from second 0: `+` for a response and `x` for none.
+pub(super) fn rows_of(fleet: &Fleet, results: &[(&str, &str, &str)]) -> Rows {
+    let mut rows = Rows::default();
+    rows.set_fleet(fleet, &fleet.catalogue(), Name::clone, at(0));
+    let mut agents = agents_of(fleet);
+    let mut now = at(0);
+    for (agent, target, letters) in results {
+        let agent = agents.find(&name(agent)).unwrap();
+        for (seq, letter) in (0..).zip(letters.chars()) {
+            let record =
+                record(seq, 10 * seq, target, 1_000, (letter == 'x').then_some("timed out"));
+            now = record.at;
+            let row = agents.apply_record(&mut rows, agent, E, &record, |at| at, now);
+            agents.record_arrival(&mut rows, agent, &record, row, now);
+        }
+    }
+    rows.update_timelines(now);
+    rows
+}
 
 /// A board, its fleet, and the numbers of the records that come in.
 pub struct Play {
@@ -41,18 +80,7 @@ impl Play {
     /// Every agent probes every target every ten seconds, and is connected since second 0. Targets
     /// are down after 3 failures, up after 2 answers, and slow over 200 ms.
     pub fn new(agents: &[&str], targets: &[&str], down_when: &str) -> Play {
-        let list = |names: &[&str], host: &str| {
-            let each = names.iter().zip(1..);
-            let each =
-                each.map(|(n, port)| format!(r#"{{"name":"{n}","address":"{host}:{port}"}}"#));
-            each.collect::<Vec<_>>().join(",")
-        };
-        let text = format!(
-            r#"{{"agents":[{}],"defaults":{{"interval":"10s","slow":"200ms","down_when":{down_when}}},"targets":[{}]}}"#,
-            list(agents, "10.0.1.1"),
-            list(targets, "10.0.0.7")
-        );
-        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let fleet = fleet(agents, targets, down_when);
         let mut play = Play { board: Board::default(), fleet, seq: 0, muted: None };
         play.show(0);
         agents.iter().for_each(|agent| play.link(agent, 0, true));
@@ -113,8 +141,8 @@ impl Play {
 
     /// The targets in the order of their names.
     pub fn names(&self) -> Vec<String> {
-        let all = TargetNo::all(&self.board.targets);
-        all.map(|target| self.board.target_config(target).name.to_string()).collect()
+        let all = self.board.targets.all();
+        all.map(|target| self.board.targets[target].name.to_string()).collect()
     }
 
     /// A letter for each target, in the order of their names, every ten seconds: `+`
@@ -143,7 +171,7 @@ impl Play {
     /// The events since the last call, without those of links.
     pub fn announced(&mut self) -> Vec<String> {
         let events = self.board.events_after(0);
-        self.board.events.clear();
+        self.board.events = EventLog::default();
         let is_link = |change: &Change| {
             let is_other = |of| matches!(of, Condition::UplinkDown | Condition::Trouble);
             change.on == EventKind::Agent
@@ -172,7 +200,7 @@ impl Play {
 impl Board {
     /// The timeline of a target.
     pub fn timeline(&self, target: &Name) -> Option<&Timeline> {
-        self.plan.target_index(target).map(|target| self.timelines.target(target))
+        self.find_target(target).map(|target| self.rows.timelines().target(target))
     }
 
     /// Puts a fleet in force in which each agent probes these targets.

@@ -153,10 +153,12 @@ fn endless_outages_use_a_limited_amount_of_memory() {
         // An outage every four minutes.
         (hours.start * 15..hours.end * 15).for_each(|n| play.play(10 + n * 240, "xxxx++++++++"));
         let board = &play.board;
-        let row = board.rows[0].current().clone().finish();
-        let (target, known) =
-            (board.timelines.target(TargetNo(0)), &board.targets[0].finished_outages);
-        [row.changes.len(), target.changes.len(), known.len(), board.events.len()]
+        let row = board.rows[RowNo(0)].current().clone().finish();
+        let (target, known) = (
+            board.rows.timelines().target(TargetNo(0)),
+            board.targets[TargetNo(0)].finished_outages(),
+        );
+        [row.changes.len(), target.changes.len(), known.len(), board.events_after(0).len()]
     };
     let full = kept(0..8);
     assert_eq!(kept(8..16), full);
@@ -170,7 +172,7 @@ fn endless_state_changes_use_a_limited_amount_of_memory() {
     for second in (60..6_000).step_by(60) {
         play.now(5, second % 180 > 0, second, second - 50, second);
     }
-    let row = &play.board.rows[0];
+    let row = &play.board.rows[RowNo(0)];
     assert!(row.current().clone().finish().changes.len() <= 60);
 }
 
@@ -329,11 +331,12 @@ fn a_round_looks_only_at_what_may_have_changed() {
     ] {
         let record = record(second, second, target, 1_000, (!ok).then_some("closed"));
         play.board.record(&name("a"), E, &record, |at| at, at(second));
-        let looked_at = play.board.update_timelines(at(second)).into_iter().collect::<Vec<_>>();
+        let looked_at =
+            play.board.rows.update_timelines(at(second)).into_iter().collect::<Vec<_>>();
         assert_eq!(looked_at, expected, "{second}");
     }
     // With time alone, rows become stale.
-    assert_eq!(play.board.update_timelines(at(70)).len(), 0);
-    assert_eq!(play.board.update_timelines(at(100)).len(), 2);
-    assert_eq!(play.board.update_timelines(at(110)).len(), 0);
+    assert_eq!(play.board.rows.update_timelines(at(70)).len(), 0);
+    assert_eq!(play.board.rows.update_timelines(at(100)).len(), 2);
+    assert_eq!(play.board.rows.update_timelines(at(110)).len(), 0);
 }

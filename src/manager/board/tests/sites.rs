@@ -29,7 +29,7 @@ impl Play {
 
     /// Changes the state of an agent's link.
     fn change_link(&mut self, agent: &str, second: u64, change: impl FnOnce(&mut LinkState)) {
-        let known = self.board.agent_mut(&name(agent)).unwrap();
+        let known = &self.board.agents[self.board.agents.find(&name(agent)).unwrap()];
         let mut link = known.link.clone().unwrap();
         change(&mut link);
         self.board.set_link(&name(agent), link, at(second));
@@ -76,7 +76,10 @@ impl Play {
 
     /// Returns the events about agent `a` since the last call.
     fn about_agent(&mut self) -> Vec<String> {
-        let events = self.board.events.drain(..).map(|event| event.text.clone());
+        let events = std::mem::take(&mut self.board.events)
+            .after(0)
+            .into_iter()
+            .map(|event| event.text.clone());
         events.filter(|text| text.starts_with("agent a ")).collect()
     }
 }

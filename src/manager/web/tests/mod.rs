@@ -72,7 +72,6 @@ fn page_of(
             core.board().replay_record(&attic, Epoch(1), &Record { seq, at, body }, |at| at, NOW);
         }
     }
-    core.board().is_loading_history = false;
     core.board().settle(NOW, &Muted::never());
     then(&mut core.board());
     look(&core, &Trends::of(&core), path)

@@ -6,18 +6,28 @@
 
 use std::time::Duration;
 
-use super::change_text::MAX_LISTED_NAMES;
-use super::live_row::{LiveRow, latest_result};
-use super::{Board, Condition, State, TimedCondition};
 use crate::base::text::{format_list, with_cause};
+use crate::manager::board::agents::MAX_LISTED_NAMES;
+use crate::manager::board::announced::Announced;
+use crate::manager::board::rows::{LiveRow, Rows, latest_result};
+use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
+use crate::model::alert::{Condition, TimedCondition};
 
 /// How long agents must disagree about whether a target is up before a partial outage is announced.
 pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
 
-impl Board {
+/// The state of one target's partial outage.
+#[derive(Debug, Default)]
+pub(in crate::manager::board) struct PartialOutage {
+    pub announced: Announced,
+    /// When the target's agents started seeing different certificates.
+    pub(super) differs_since: Option<Wall>,
+}
+
+impl PartialOutage {
     /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
     /// seeing different certificates.
     ///
@@ -25,32 +35,32 @@ impl Board {
     /// `None` if that is unknown. A disagreement between agents only counts once it has lasted for
     /// [`PARTIAL_OUTAGE_DELAY`]. Until then, `delay_end` is the time at which it will start to
     /// count.
-    pub(super) fn evaluate_partial_outage(
+    pub(super) fn evaluate(
         &mut self,
+        rows: &Rows,
         target: TargetNo,
         now: Wall,
     ) -> (Option<TimedCondition>, Option<Wall>) {
-        if self.timelines.target(target).state().is_responding() != Some(true) {
+        if rows.timelines().target(target).state().is_responding() != Some(true) {
             return (None, None);
         }
-        if self.rows_with_other_certificate(target).is_empty() {
-            self.targets[target].differs_since = None;
+        if rows_with_other_certificate(rows, target).is_empty() {
+            self.differs_since = None;
         } else {
-            self.targets[target].differs_since.get_or_insert(now);
+            self.differs_since.get_or_insert(now);
         }
 
-        let target_state = &self.targets[target];
-        let was_partial = target_state.partial_outage.is_some_and(|fact| !fact.is_fine());
-        let rows = self.plan.rows_of(target).map(|row| self.timelines.row(row));
-        let disagree_since = rows
+        let was_partial = self.announced.problem().is_some();
+        let timelines = rows.layout().rows_of(target).map(|row| rows.timelines().row(row));
+        let disagree_since = timelines
             .clone()
             .filter(|row| row.state() == State::Down)
             .filter_map(Timeline::latest)
             .map(|(_, since)| since)
-            .chain(target_state.differs_since)
+            .chain(self.differs_since)
             .min();
         let Some(since) = disagree_since else {
-            if was_partial && rows.clone().any(may_still_be_down) {
+            if was_partial && timelines.clone().any(may_still_be_down) {
                 return (None, None);
             }
             return (Some(Condition::Fine.since(now)), None);
@@ -66,40 +76,40 @@ impl Board {
     ///
     /// Returns `None` if the current results no longer confirm that status, for example because the
     /// agent that could not reach the target has disconnected.
-    pub(super) fn confirmed_partial_outage(&self, target: TargetNo) -> Option<TimedCondition> {
-        let fact = self.targets[target].partial_outage?;
-        if self.timelines.target(target).state().is_responding() != Some(true) {
+    pub fn confirmed(&self, rows: &Rows, target: TargetNo) -> Option<TimedCondition> {
+        let timed = self.announced.0?;
+        if rows.timelines().target(target).state().is_responding() != Some(true) {
             return None;
         }
-        let is_confirmed = fact.is_fine()
-            || !self.agreeing_rows(target, Condition::Down).is_empty()
-            || !self.rows_with_other_certificate(target).is_empty();
-        is_confirmed.then_some(fact)
+        let is_confirmed = timed.is_fine()
+            || !rows.agreeing(target, Condition::Down).is_empty()
+            || !rows_with_other_certificate(rows, target).is_empty();
+        is_confirmed.then_some(timed)
     }
+}
 
-    /// Describes how the agents' results for `target` differ. For example, if the agent `attic`
-    /// can't reach it, the text is `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
-    pub(super) fn describe_partial_outage(&self, target: TargetNo) -> String {
-        let failing = self.agreeing_rows(target, Condition::Down);
-        if !failing.is_empty() {
-            let cause = latest_result(&failing).map_or("", |last| &last.text);
-            return with_cause(&format!("not from {}", agent_names(&failing)), cause);
-        }
-        format!(
-            "with a different certificate from {}",
-            agent_names(&self.rows_with_other_certificate(target))
-        )
+/// Describes how the agents' results for `target` differ. For example, if the agent `attic`
+/// can't reach it, the text is `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
+pub(in crate::manager::board) fn describe_partial_outage(rows: &Rows, target: TargetNo) -> String {
+    let failing = rows.agreeing(target, Condition::Down);
+    if !failing.is_empty() {
+        let cause = latest_result(&failing).map_or("", |last| &last.text);
+        return with_cause(&format!("not from {}", agent_names(&failing)), cause);
     }
+    format!(
+        "with a different certificate from {}",
+        agent_names(&rows_with_other_certificate(rows, target))
+    )
+}
 
-    /// Compares the certificates that the agents see for `target`, and returns the agent-target
-    /// pairs whose certificate differs from the first agent's. Only agents that can connect to the
-    /// target and have seen a certificate are considered.
-    fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
-        let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
-        let mut rows = rows.filter(|row| row.certificate.is_some());
-        let first = rows.next().and_then(certificate_identity);
-        rows.filter(|row| certificate_identity(row) != first).collect()
-    }
+/// Compares the certificates that the agents see for `target`, and returns the agent-target
+/// pairs whose certificate differs from the first agent's. Only agents that can connect to the
+/// target and have seen a certificate are considered.
+fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
+    let rows = rows.agreeing(target, Condition::Fine).into_iter();
+    let mut rows = rows.filter(|row| row.certificate.is_some());
+    let first = rows.next().and_then(certificate_identity);
+    rows.filter(|row| certificate_identity(row) != first).collect()
 }
 
 /// Returns whether a target may still be down as seen by one agent, which has no current result for

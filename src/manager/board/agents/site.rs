@@ -9,16 +9,22 @@
 //! connection failed and the agent had no way to detect it. This module tells the two cases apart
 //! by checking what happened to the other agents at the time.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use super::{Board, Condition, LinkState, LiveAgent, Origin, State};
+use super::link_state::LinkState;
+use super::live_agent::LiveAgent;
+use super::origin::Origin;
 use crate::base::units::AddressScope;
-use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::manager::board::clock_step::ClockStep;
+use crate::manager::board::rows::Rows;
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     Absence, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteRecords,
     SiteTimeline, describe_evidence,
 };
-use crate::model::alert::Change;
+use crate::model::alert::{Change, Condition};
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
@@ -34,109 +40,84 @@ const RECENT_MAX: usize = 16;
 /// The recent history of one agent's site (its host and network): restarts, network faults and
 /// disconnections.
 #[derive(Debug, Default)]
-pub(super) struct LiveSite {
+struct LiveSite {
     records: SiteRecords,
     /// The agent's past disconnections from the manager, oldest first. A disconnection is added
     /// only after the manager has tried to determine its cause.
     absences: Vec<Absence>,
     /// When the agent was last heard from before it disconnected. Set only while the cause of that
     /// disconnection has yet to be determined.
-    pub lost_at: Option<Wall>,
+    lost_at: Option<Wall>,
     /// The latest disconnection that was classified as an unexplained outage at the agent's
     /// location. It is kept here until it is saved in the agent's state file.
     unsaved: Option<Span>,
 }
 
-impl LiveSite {
-    /// Updates the state of the site (an agent's host and network) from one of the agent's records.
-    /// `at` is the record's time on the manager's clock.
-    pub fn apply_record(&mut self, epoch: Epoch, record: &Record, at: Wall) {
-        self.records.apply(epoch, record, at);
-        self.records.keep_latest(RECENT_MAX);
-    }
+/// The recent history of each agent's site.
+#[derive(Debug, Default)]
+pub(super) struct Sites {
+    /// In the order of the agents.
+    sites: Vec<LiveSite>,
+    /// When the manager's host last woke from sleep. Zero means never.
+    woke_at: Wall,
 }
 
-impl LiveAgent {
-    /// Records the time of the last contact with the agent, if `new` shows that the agent has just
-    /// disconnected.
-    pub(super) fn track_absence(&mut self, new: &LinkState) {
-        if self.connected_link().is_some() && !new.connected {
-            self.site.lost_at.get_or_insert(new.last_contact());
-        }
+impl Sites {
+    /// Reorders the sites after the list of agents has changed from `old` to `new`.
+    pub fn set_agents(&mut self, old: &[Name], new: &[LiveAgent]) {
+        let mut sites: HashMap<&Name, LiveSite> = old.iter().zip(self.sites.drain(..)).collect();
+        self.sites =
+            new.iter().map(|agent| sites.remove(&agent.name).unwrap_or_default()).collect();
     }
 
-    pub(super) fn connected_link(&self) -> Option<&LinkState> {
-        self.link.as_ref().filter(|link| link.connected)
+    /// Updates a site from one of its agent's records. `at` is the record's time on the manager's
+    /// clock.
+    pub fn apply_record(&mut self, index: AgentNo, epoch: Epoch, record: &Record, at: Wall) {
+        let records = &mut self.sites[index].records;
+        records.apply(epoch, record, at);
+        records.keep_latest(RECENT_MAX);
     }
 
-    /// Returns whether the manager has received all records that the agent wrote before its current
-    /// session began.
-    fn has_caught_up(&self, link: &LinkState, now: Wall) -> bool {
-        let Some((epoch, seq)) = link.backlog_end else { return true };
-        match self.newest {
-            Some((current, newest)) if current == epoch => newest >= seq,
-            // The epoch can differ after its host is restored from a snapshot. Sequence numbers
-            // from different epochs can't be compared, so fall back to a timeout.
-            _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
-        }
+    /// Records that an agent has disconnected, and was last heard from at `last_contact`.
+    pub fn begin_absence(&mut self, index: AgentNo, last_contact: Wall) {
+        self.sites[index].lost_at.get_or_insert(last_contact);
     }
 
-    /// Describes the fault that the agent has measured in its LAN or internet connection, if there
-    /// is one.
-    pub(super) fn describe_path_fault(&self) -> Option<String> {
-        let path = self.link.as_ref()?.path?;
-        let (part, fault) = match (path.lan, path.line) {
-            (Some(fault), _) => ("LAN", fault),
-            (None, fault) => ("line", fault?),
-        };
-        if fault.evidence == PathEvidence::Guess {
-            return None;
-        }
-        Some(format!("its {part} is down ({})", describe_evidence(fault.evidence)))
-    }
-}
-
-impl Board {
-    /// Returns the period of the agent's latest disconnection, if it is assumed to be an outage at
-    /// the agent's location that no record explains. Each disconnection is returned only once.
-    pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
-        self.agent_mut(agent)?.site.unsaved.take()
+    pub fn wake(&mut self, now: Wall) {
+        self.woke_at = now;
     }
 
-    /// Returns whether to delay announcing an agent's reconnection until the cause of its
-    /// disconnection is known. The announcement is delayed only if the cause is expected shortly.
-    pub(super) fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
-        let agent = &self.agents[index];
-        let Some(link) = agent.connected_link() else { return false };
-        let Some(away) = agent.announced.filter(|fact| fact.condition == Condition::Away) else {
-            return false;
-        };
-        let is_pending = agent.site.lost_at.is_some() || !agent.has_caught_up(link, now);
-        is_pending
-            && link.backlog_end.is_some()
-            // Don't wait for the cause of a disconnection that was shorter than `RESTART_MAX`,
-            // because it counts as an ordinary restart.
-            && link.since.since(away.since) >= RESTART_MAX
-            && now.since(link.since) < CAUSE_WITHIN
+    pub fn shift_times(&mut self, step: ClockStep) {
+        step.shift([&mut self.woke_at]);
+        step.shift(self.sites.iter_mut().flat_map(|site| &mut site.lost_at));
+    }
+
+    /// Returns the agent's latest disconnection, if it is assumed to be an outage of its site that
+    /// no record explains. Each disconnection is returned only once.
+    pub fn take_unexplained_absence(&mut self, index: AgentNo) -> Option<Span> {
+        self.sites[index].unsaved.take()
     }
 
     /// Determines the cause of an agent's latest disconnection, once the agent has reconnected and
-    /// delivered its backlog. Adds the disconnection to the agent's history, and logs the cause if
-    /// the reconnection has already been announced.
-    pub(super) fn review_absence(&mut self, index: AgentNo, now: Wall) {
-        let agent = &self.agents[index];
-        let Some(from) = agent.site.lost_at else { return };
-        let Some(link) = agent.connected_link().filter(|link| agent.has_caught_up(link, now))
-        else {
-            return;
-        };
+    /// delivered its backlog.
+    ///
+    /// Returns a line for the event log if the reconnection had to be announced without the cause.
+    pub fn review_absence(
+        &mut self,
+        agents: &[LiveAgent],
+        rows: &Rows,
+        index: AgentNo,
+        now: Wall,
+    ) -> Option<String> {
+        let agent = &agents[index.0];
+        let from = self.sites[index].lost_at?;
+        let link = agent.connected_link().filter(|link| has_caught_up(agent, link, now))?;
         let span = Span { from, until: link.since };
         let length = span.until.since(span.from);
-        let is_unexplained = length >= SIGNIFICANT && self.is_unexplained(index, span, now);
+        let is_unexplained =
+            length >= SIGNIFICANT && self.view(agents, rows).is_unexplained(index, span, now);
 
-        let agent = &mut self.agents[index];
-        let is_announced = !agent.has_condition(Condition::Away);
-        let site = &mut agent.site;
+        let site = &mut self.sites[index];
         site.lost_at = None;
         site.absences.push(Absence { span, follows_contact: true, is_unexplained });
         site.absences.drain(..site.absences.len().saturating_sub(RECENT_MAX));
@@ -144,15 +125,45 @@ impl Board {
             site.unsaved = Some(span);
         }
 
-        if is_announced && length >= RESTART_MAX {
-            // Log the cause of the disconnection as a separate event. The reconnection event
-            // couldn't include it, because the cause only became known once the agent had delivered
-            // its backlog of records.
-            if let Some(causes) = describe_causes(&self.site_outages(index, span, now)) {
-                let name = &self.agents[index].name;
-                self.log_event(format!("agent {name} has caught up: {causes}"), now);
-            }
+        if agent.announced.is(Condition::Away) || length < RESTART_MAX {
+            return None;
         }
+        let causes = describe_causes(&self.view(agents, rows).site_outages(index, span, now))?;
+        Some(format!("agent {} has caught up: {causes}", agent.name))
+    }
+
+    pub fn view<'a>(&'a self, agents: &'a [LiveAgent], rows: &'a Rows) -> SitesView<'a> {
+        SitesView { sites: self, agents, rows }
+    }
+}
+
+/// The sites, together with the other evidence that is needed to explain their outages.
+pub(super) struct SitesView<'a> {
+    sites: &'a Sites,
+    agents: &'a [LiveAgent],
+    rows: &'a Rows,
+}
+
+impl SitesView<'_> {
+    fn site(&self, index: AgentNo) -> &LiveSite {
+        &self.sites.sites[index]
+    }
+
+    /// Returns whether to delay announcing an agent's reconnection until the cause of its
+    /// disconnection is known. The announcement is delayed only if the cause is expected shortly.
+    pub fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
+        let agent = &self.agents[index.0];
+        let Some(link) = agent.connected_link() else { return false };
+        let Some(away_since) = agent.announced.since(Condition::Away) else {
+            return false;
+        };
+        let is_pending = self.site(index).lost_at.is_some() || !has_caught_up(agent, link, now);
+        is_pending
+            && link.backlog_end.is_some()
+            // Don't wait for the cause of a disconnection that was shorter than `RESTART_MAX`,
+            // because it counts as an ordinary restart.
+            && link.since.since(away_since) >= RESTART_MAX
+            && now.since(link.since) < CAUSE_WITHIN
     }
 
     /// Returns whether an agent's disconnection during `span` suggests an unrecorded outage at its
@@ -180,13 +191,13 @@ impl Board {
     /// Returns whether an agent stopped probing for at least half of `span`, for example because
     /// its host was asleep.
     fn has_paused(&self, index: AgentNo, span: Span) -> bool {
-        let rows = RowNo::all(&self.rows).filter(|row| self.plan.agents[*row] == index);
+        let rows = self.rows.of_agent(index);
         // Look for a gap in the results of the most frequently probed target. Targets with longer
         // intervals may not have missed a probe while the agent was paused.
         let Some(row) = rows.min_by_key(|row| self.rows[*row].target.interval) else {
             return false;
         };
-        self.timelines.measured[row].periods().any(|(period, state)| {
+        self.rows.timelines().measured[row].periods().any(|(period, state)| {
             let gap = period.overlap(span).filter(|_| state == State::Stale);
             gap.is_some_and(|gap| gap.until.since(gap.from) >= span.until.since(span.from) / 2)
         })
@@ -196,10 +207,11 @@ impl Board {
     /// `span`. The caller must already have checked that the agent recorded no outage in that
     /// period.
     fn had_working_line(&self, index: AgentNo, span: Span) -> bool {
-        let Some(link) = &self.agents[index].link else { return false };
-        let mut public_rows = RowNo::all(&self.rows).filter(|row| {
-            self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
-        });
+        let Some(link) = &self.agents[index.0].link else { return false };
+        let mut public_rows = self
+            .rows
+            .of_agent(index)
+            .filter(|row| self.rows[*row].scope() == Some(AddressScope::Public));
 
         // The agent recorded no outage, so assume that its internet connection worked, provided
         // that the agent could have detected one. To detect an outage, it needs a router to ping,
@@ -210,7 +222,7 @@ impl Board {
             return true;
         }
         public_rows.any(|row| {
-            let timeline = &self.timelines.measured[row];
+            let timeline = &self.rows.timelines().measured[row];
             let mut periods =
                 timeline.periods().filter(|(period, _)| period.overlap(span).is_some());
             timeline.at(span.from).is_some_and(|state| state.is_responding() == Some(true))
@@ -221,13 +233,13 @@ impl Board {
     /// Returns whether the agent's disconnection during `span` seems to have been caused by the
     /// manager being asleep or offline.
     fn was_manager_away(&self, index: AgentNo, span: Span, now: Wall) -> bool {
-        if self.woke_at > span.from {
+        if self.sites.woke_at > span.from {
             return true;
         }
         let mut others_lost = false;
         let mut others_stayed = false;
-        for other in AgentNo::all(&self.agents).filter(|other| *other != index) {
-            let agent = &self.agents[other];
+        for other in AgentNo::all(self.agents).filter(|other| *other != index) {
+            let agent = &self.agents[other.0];
             if agent.name.as_str() == BUILT_IN {
                 // The built-in agent runs on the manager's host. If it had an outage during `span`,
                 // the manager was offline too.
@@ -237,8 +249,8 @@ impl Board {
             } else if agent.connected_link().is_some_and(|link| link.since <= span.from) {
                 others_stayed = true;
             } else {
-                let reviewed = agent.site.absences.iter().map(|absence| absence.span.from);
-                let mut lost_at = reviewed.chain(agent.site.lost_at);
+                let reviewed = self.site(other).absences.iter().map(|absence| absence.span.from);
+                let mut lost_at = reviewed.chain(self.site(other).lost_at);
                 others_lost |=
                     lost_at.any(|at| at.since(span.from).max(span.from.since(at)) < SIGNIFICANT);
             }
@@ -254,15 +266,15 @@ impl Board {
     }
 
     fn site_timeline(&self, index: AgentNo, now: Wall) -> SiteTimeline {
-        let agent = &self.agents[index];
+        let agent = &self.agents[index.0];
         let mut context =
-            SiteContext { absences: agent.site.absences.clone(), ..SiteContext::default() };
-        if let Some((from, link)) = agent.site.lost_at.zip(agent.connected_link()) {
+            SiteContext { absences: self.site(index).absences.clone(), ..SiteContext::default() };
+        if let Some((from, link)) = self.site(index).lost_at.zip(agent.connected_link()) {
             let span = Span { from, until: link.since };
             context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
         }
-        self.timelines.add_anchors(&self.plan, index, &mut context);
-        SiteTimeline::new(&[&agent.site.records], &context, now)
+        self.rows.timelines().add_anchors(self.rows.layout(), index, &mut context);
+        SiteTimeline::new(&[&self.site(index).records], &context, now)
     }
 
     /// Describes what caused an agent to disconnect or to lose its network, or returns `None` if no
@@ -270,7 +282,7 @@ impl Board {
     ///
     /// `change` is the agent's recovery. The cause is taken from the outages that were recorded at
     /// the agent's location while the problem lasted.
-    pub(super) fn describe_site_outage(
+    pub fn describe_site_outage(
         &self,
         index: AgentNo,
         change: &Change,
@@ -287,6 +299,32 @@ impl Board {
         }
         describe_causes(&outages)
     }
+}
+
+/// Returns whether the manager has received all records that the agent wrote before its current
+/// session began.
+fn has_caught_up(agent: &LiveAgent, link: &LinkState, now: Wall) -> bool {
+    let Some((epoch, seq)) = link.backlog_end else { return true };
+    match agent.newest {
+        Some((current, newest)) if current == epoch => newest >= seq,
+        // The epoch can differ after its host is restored from a snapshot. Sequence numbers
+        // from different epochs can't be compared, so fall back to a timeout.
+        _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
+    }
+}
+
+/// Describes the fault that the agent has measured in its LAN or internet connection, if there
+/// is one.
+pub(in crate::manager::board) fn describe_path_fault(agent: &LiveAgent) -> Option<String> {
+    let path = agent.link.as_ref()?.path?;
+    let (part, fault) = match (path.lan, path.line) {
+        (Some(fault), _) => ("LAN", fault),
+        (None, fault) => ("line", fault?),
+    };
+    if fault.evidence == PathEvidence::Guess {
+        return None;
+    }
+    Some(format!("its {part} is down ({})", describe_evidence(fault.evidence)))
 }
 
 /// Describes each distinct cause among `outages`, in the order in which they first occurred.

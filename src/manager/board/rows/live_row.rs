@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use super::RECENT_MAX;
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
+use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
@@ -23,6 +23,12 @@ use crate::model::{Certificate, FailureKind, MonitoredTarget, Name, Sample, Targ
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
 /// agent that was disconnected overnight.
 const CHANGES_MAX: usize = 60;
+/// Maximum number of recent results kept per row, for statistics and the sparkline.
+const RECENT_MAX: usize = 128;
+/// The prefix of an agent's error message for a failed DNS lookup.
+const UNRESOLVED_PREFIX: &str = "resolve";
+/// The prefix of an agent's error message when its network is down.
+const NO_NETWORK_PREFIX: &str = "no network";
 
 /// The state of a target as one agent sees it, in the form that is saved across manager restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,7 +45,7 @@ object_fields!(RowState: target, verdict, since, interval_ms);
 
 /// The fields of a probe result that are needed for display.
 #[derive(Debug, Clone)]
-pub(super) struct RowResult {
+pub struct RowResult {
     /// When the probe started, on the agent's clock.
     pub at: Wall,
     /// The duration of the probe in microseconds.
@@ -59,7 +65,7 @@ impl RowResult {
 
 /// The live state of one target as seen by one agent.
 #[derive(Debug, Default)]
-pub(super) struct LiveRow {
+pub struct LiveRow {
     pub agent: Name,
     /// The target as configured in the fleet file.
     pub target: Target,
@@ -131,7 +137,7 @@ impl LiveRow {
     /// Returns the timeline to display. While the agent is delivering a backlog, this is a
     /// provisional timeline that already includes its latest results. Otherwise it is the timeline
     /// built from its records.
-    pub(super) fn current(&self) -> &RowTimeline {
+    pub fn current(&self) -> &RowTimeline {
         self.present.as_deref().unwrap_or(&self.timeline)
     }
 
@@ -309,6 +315,56 @@ impl LiveRow {
         why.is_some_and(|why| !why.is_agent_side())
     }
 
+    /// Returns the error message of the latest probe, or the reason why it was skipped.
+    pub fn status_text(&self) -> Box<str> {
+        if self.is_skipped && self.is_stale {
+            return format!("agent {}: {}", self.agent, Blindness::Exhausted.description()).into();
+        }
+        self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
+    }
+
+    /// Returns whether the latest probe got no response, regardless of whether the agent blamed the
+    /// target or its own network.
+    pub fn is_unresponsive(&self) -> bool {
+        self.last.as_ref().is_some_and(|last| match last.why {
+            Some(FailureKind::Timeout | FailureKind::Unreachable) => true,
+            Some(FailureKind::Local) => last.text.starts_with(NO_NETWORK_PREFIX),
+            _ => false,
+        })
+    }
+
+    /// Classifies the outcome of the latest probe, ignoring a result that is stale. `state` is the
+    /// target's state as this agent sees it.
+    pub fn latest_probe(&self, state: State) -> LatestProbe {
+        let is_stale = state == State::Stale || self.is_stale;
+        let current = if is_stale { None } else { self.last.as_ref() };
+        let Some(last) = current else {
+            return if self.is_skipped { LatestProbe::Skipped } else { LatestProbe::Missing };
+        };
+        match last.why {
+            Some(FailureKind::Local) if last.text.starts_with(NO_NETWORK_PREFIX) => {
+                LatestProbe::NoNetwork
+            }
+            Some(FailureKind::Local) if last.text.starts_with(UNRESOLVED_PREFIX) => {
+                LatestProbe::Unresolved
+            }
+            Some(why) if why.is_agent_side() => LatestProbe::OwnError,
+            _ => LatestProbe::Usable,
+        }
+    }
+
+    /// Returns the latest error without its leading "connect to HOST: ", so that targets with the
+    /// same error can be grouped.
+    pub fn own_error(&self) -> Option<&str> {
+        let text = &*self.last.as_ref()?.text;
+        let host = self.target.address.host.to_string();
+        let error = match text.split_once(": ") {
+            Some((operation, error)) if operation.contains(&host) => error,
+            _ => text,
+        };
+        (!error.is_empty()).then_some(error)
+    }
+
     /// Returns the state to save across a restart, or `None` if no state has been determined yet.
     pub fn saved_state(&self) -> Option<RowState> {
         let (verdict, since) = self.current().decided()?;
@@ -405,6 +461,6 @@ fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
 }
 
 /// Returns the most recent result of any of the agent-target pairs in `rows`.
-pub(super) fn latest_result<'r>(rows: &[&'r LiveRow]) -> Option<&'r RowResult> {
+pub fn latest_result<'r>(rows: &[&'r LiveRow]) -> Option<&'r RowResult> {
     rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
 }

@@ -1,10 +1,10 @@
-//! Tracks the connection to an agent, and derives the agent's condition from it.
+//! The state of the connection to an agent, and the problems that the agent reports.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Condition, LiveAgent, MAX_LISTED_NAMES, Origin, TimedCondition};
+use super::origin::Origin;
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
 use crate::model::config::Limitations;
@@ -14,6 +14,8 @@ use crate::model::{Epoch, Id, Name, PathState, Wall};
 /// Maximum tolerated clock skew, in milliseconds. A larger skew is displayed, and the agent's
 /// timestamps are corrected for it.
 pub const MAX_CLOCK_SKEW_MS: i64 = 2_000;
+/// Maximum number of agents or targets listed by name in one description.
+pub const MAX_LISTED_NAMES: usize = 4;
 /// How long an agent may take to connect for the first time before it is reported as disconnected.
 pub(crate) const AWAY_AFTER: Duration = Duration::from_secs(60);
 
@@ -84,7 +86,7 @@ impl LinkState {
 
     /// Returns the time of the last contact with a disconnected agent. This can be earlier than the
     /// time at which the dead connection was detected.
-    pub(super) fn last_contact(&self) -> Wall {
+    pub(crate) fn last_contact(&self) -> Wall {
         self.last_seen.map_or(self.since, |seen| seen.min(self.since))
     }
 
@@ -126,25 +128,5 @@ impl LinkState {
             return Some("cannot resolve the name, and probes its last known address".to_string());
         }
         self.limitations.as_ref()?.describe_target(target)
-    }
-}
-
-impl LiveAgent {
-    /// Returns the agent's condition, or `None` until the first connection attempt has finished.
-    pub(super) fn condition(&self, now: Wall) -> Option<TimedCondition> {
-        let link = self.link.as_ref()?;
-        if !link.connected {
-            let is_known = !link.last_error.is_empty() || now.since(link.since) >= AWAY_AFTER;
-            return is_known.then_some(Condition::Away.since(link.last_contact()));
-        }
-        let previous = self.announced.map(|fact| fact.condition);
-        Some(match self.uplink_down {
-            Some(since) => Condition::UplinkDown.since(since),
-            None if link.problems().next().is_some() => Condition::Trouble.since(now),
-            None if matches!(previous, Some(Condition::UplinkDown | Condition::Trouble)) => {
-                Condition::Fine.since(now)
-            }
-            None => Condition::Fine.since(link.since),
-        })
     }
 }

@@ -1,0 +1,278 @@
+//! The state of one agent: its connection, its stream of records, and its uplink.
+
+use std::sync::Arc;
+
+use super::link_state::{AWAY_AFTER, LinkState};
+use super::origin::{Network, Origin};
+use crate::manager::board::announced::Announced;
+use crate::manager::board::clock_step::ClockStep;
+use crate::manager::board::rows::{LiveRow, RowResult, Rows};
+use crate::manager::evaluate::blindness::Blindness;
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::manager::evaluate::record_router::RecordRouter;
+use crate::manager::silences::Cause;
+use crate::model::alert::{Change, Condition, Subject, TimedCondition};
+use crate::model::config::{AgentNames, BUILT_IN, Catalogue, Matcher};
+use crate::model::record::{Body, Record, SkipReason};
+use crate::model::{Epoch, Name, Wall};
+use crate::net::link::protocol::TargetNow;
+
+/// The state of an agent, excluding its results for individual targets.
+#[derive(Debug, Default)]
+pub(in crate::manager::board) struct LiveAgent {
+    no: AgentNo,
+    pub name: Name,
+    pub groups: Vec<Name>,
+    /// The reason why one of the agent's groups is muted, or `None` if none of them is.
+    pub muted: Option<Cause>,
+    pub link: Option<LinkState>,
+    pub announced: Announced,
+    /// Determines which target each of the agent's records belongs to.
+    matcher: Matcher,
+    router: RecordRouter,
+    /// The position of the most recently received record.
+    pub newest: Option<(Epoch, u64)>,
+    /// The position of the last record in the agent's backlog, until that record has arrived.
+    pub awaited_record: Option<(Epoch, u64)>,
+    /// When the agent's uplink went down, while it is down.
+    pub uplink_down: Option<Wall>,
+    /// Whether the agent has reported a probe result or a skipped probe since it was last
+    /// disconnected.
+    pub has_delivered: bool,
+    /// When the agent's most recent result arrived.
+    pub result_at: Option<Wall>,
+    /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
+    /// woke from sleep.
+    pub resumed_at: Wall,
+}
+
+impl LiveAgent {
+    /// Adapts the agent to a new fleet, in which it has the index `no`.
+    pub(super) fn reconfigure(
+        &mut self,
+        no: AgentNo,
+        groups: Vec<Name>,
+        catalogue: &Arc<Catalogue>,
+    ) {
+        self.no = no;
+        self.groups = groups;
+        self.router.set_anchors(catalogue, &self.name);
+        self.matcher.set_catalogue(catalogue, AgentNames::only(&self.name));
+    }
+
+    pub(super) fn new(name: Name) -> LiveAgent {
+        LiveAgent { name, ..LiveAgent::default() }
+    }
+
+    pub(super) fn apply_latest_results(
+        &mut self,
+        rows: &mut Rows,
+        epoch: Epoch,
+        seq: u64,
+        entries: &[TargetNow],
+        now: Wall,
+    ) {
+        let is_behind = match self.newest {
+            Some((newest_epoch, newest)) if newest_epoch == epoch && newest > seq => return,
+            newest => newest != Some((epoch, seq)),
+        };
+        self.awaited_record = is_behind.then_some((epoch, seq));
+        let manager_time = self.clock(now);
+        for entry in entries {
+            let target = self.matcher.target_at(&entry.target, &entry.address, now);
+            if let Some(row) = target.and_then(|target| rows.layout().row(self.no, &target.label)) {
+                let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
+                let latest = RowResult::new(entry.at, entry.us, failure);
+                rows.update(row, |row| {
+                    row.apply_latest_result(latest, entry.since, &manager_time, is_behind)
+                });
+            }
+        }
+    }
+
+    /// Applies one of the agent's records to its rows. Returns the row of a result, unless that is
+    /// part of a backlog and newer results have already arrived.
+    pub(super) fn apply_record(
+        &mut self,
+        rows: &mut Rows,
+        epoch: Epoch,
+        record: &Record,
+        mut manager_time: impl FnMut(Wall) -> Wall,
+        now: Wall,
+    ) -> Option<RowNo> {
+        self.newest = Some((epoch, record.seq));
+        self.matcher.observe(epoch, record, manager_time(record.at), &mut |_, _| None);
+        let row =
+            rows.apply_record(self.no, &mut self.router, &self.matcher, record, manager_time, now);
+
+        let Some((awaited_epoch, awaited_seq)) = self.awaited_record else { return row };
+        if awaited_epoch == epoch && record.seq >= awaited_seq {
+            self.awaited_record = None;
+            rows.update_agent(self.no, LiveRow::caught_up);
+        }
+        None
+    }
+
+    /// Records that the agent is delivering results, if `body` is a probe result or a notice that a
+    /// probe was skipped for lack of resources.
+    pub(super) fn record_delivery(&mut self, rows: &mut Rows, body: &Body, now: Wall) {
+        match body {
+            Body::Result(_) => self.result_at = Some(now),
+            Body::Skip { target, why: SkipReason::Host, .. } => {
+                let matched = self.matcher.target(target, now);
+                if let Some(row) =
+                    matched.and_then(|matched| rows.layout().row(self.no, &matched.label))
+                {
+                    rows.mark_skipped(row);
+                }
+            }
+            _ => return,
+        }
+        self.has_delivered = true;
+    }
+
+    /// Updates whether an agent's uplink is considered down.
+    ///
+    /// The uplink is down if all of the agent's anchors (the targets configured to test it) are
+    /// down. If the agent has no anchors, its own report of its network state is used. An uplink
+    /// that is down stays down until there is evidence that it is up.
+    pub(super) fn update_uplink(&mut self, rows: &Rows) {
+        let anchors = &rows.layout().anchors[self.no];
+        let (is_up, down_since) = if anchors.is_empty() {
+            // Use the agent's own report. `offline` is the time at which its network went down,
+            // `Some(Wall(0))` if the network is up, or `None` if that is unknown.
+            let offline = self.link.as_ref().and_then(|link| link.offline);
+            (offline == Some(Wall(0)), offline)
+        } else {
+            // Use the raw timelines rather than `FleetTimelines::row`. That method masks failures
+            // while the uplink is down, so its result depends on the uplink state that is being
+            // computed here.
+            let mut states = anchors.iter().map(|row| rows.timelines().measured[*row].state());
+            let is_up = states.any(|state| state.is_responding() == Some(true));
+            (is_up, rows.timelines().uplink_down(self.no))
+        };
+
+        self.uplink_down = if is_up { None } else { self.uplink_down.or(down_since) };
+    }
+
+    /// Returns the change to announce, if the agent's condition differs from the announced one.
+    pub(super) fn announce(&mut self, now: Wall) -> Option<Change> {
+        let change =
+            self.announced.update(Subject::Agent(self.name.clone()), self.condition(now))?;
+        let was = change.was.condition;
+        if matches!(was, Condition::Away | Condition::UplinkDown) && !self.announced.is(was) {
+            self.resumed_at = now;
+        }
+        Some(change)
+    }
+
+    /// Returns the agent's condition, or `None` until the first connection attempt has finished.
+    fn condition(&self, now: Wall) -> Option<TimedCondition> {
+        let link = self.link.as_ref()?;
+        if !link.connected {
+            let is_known = !link.last_error.is_empty() || now.since(link.since) >= AWAY_AFTER;
+            return is_known.then_some(Condition::Away.since(link.last_contact()));
+        }
+        let previous = self.announced.0.map(|timed| timed.condition);
+        Some(match self.uplink_down {
+            Some(since) => Condition::UplinkDown.since(since),
+            None if link.problems().next().is_some() => Condition::Trouble.since(now),
+            None if matches!(previous, Some(Condition::UplinkDown | Condition::Trouble)) => {
+                Condition::Fine.since(now)
+            }
+            None => Condition::Fine.since(link.since),
+        })
+    }
+
+    /// Returns whether the manager is still waiting for results from a reconnected agent. This is
+    /// the case if the agent has delivered no results since reconnecting, and at least one of its
+    /// targets has an out-of-date result.
+    pub(super) fn awaits_results(&self, rows: &Rows, now: Wall) -> bool {
+        // Don't wait for results from an agent that has rejected its configuration. It is more
+        // useful to report the rejection, which explains why the results are missing.
+        let is_ready =
+            self.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
+        let is_back = self.announced.is(Condition::Away) && is_ready;
+        if !is_back || self.has_delivered {
+            return false;
+        }
+
+        rows.of_agent(self.no).any(|row| rows[row].stale_at() <= now)
+    }
+
+    /// Returns whether the problem that was last announced for this agent, such as a disconnection,
+    /// already explains why the agent can't check `target`.
+    pub fn explains(&self, cause: Blindness, target: &Name) -> bool {
+        let Some(announced) = self.announced.0 else { return false };
+        let Some(link) = &self.link else { return false };
+        if self.muted.is_some() {
+            return false;
+        }
+        match announced.condition {
+            Condition::Away => true,
+            Condition::UplinkDown => cause == Blindness::NoNetwork,
+            // If the agent has a storage problem, that is the problem that was announced, because a
+            // notification names only the most severe one. A storage problem doesn't explain why a
+            // target can't be checked, so return `false` even if one of the agent's unannounced
+            // problems would explain it.
+            Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
+            Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
+            Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
+            // If the agent's version is too old to probe the target, the target is left out of its
+            // configuration. That problem has already been announced, and it explains the missing
+            // results.
+            Condition::Trouble => {
+                cause == Blindness::NoResults && link.caveat_for(target).is_some()
+            }
+            _ => false,
+        }
+    }
+
+    pub(super) fn shift_times(&mut self, step: ClockStep) {
+        step.shift(self.announced.0.as_mut().map(|timed| &mut timed.since));
+        step.shift(&mut self.uplink_down);
+        step.shift(&mut self.result_at);
+        step.shift([&mut self.resumed_at]);
+    }
+
+    /// Returns a function that converts the agent's timestamps to the manager's clock, capped at
+    /// `now`.
+    ///
+    /// Small clock offsets are ignored, so that displayed times match those in the records.
+    pub fn clock(&self, now: Wall) -> impl Fn(Wall) -> Wall + use<> {
+        let ahead_ms = self.link.as_ref().and_then(LinkState::clock_skew_ms).unwrap_or(0);
+        move |at| at.offset_by(ahead_ms.saturating_neg()).min(now)
+    }
+
+    pub fn connected_link(&self) -> Option<&LinkState> {
+        self.link.as_ref().filter(|link| link.connected)
+    }
+
+    pub fn origin(&self) -> Option<Origin> {
+        self.link.as_ref()?.origin
+    }
+
+    /// Returns the agent's network, or `None` if it has not connected since the manager started.
+    pub fn network(&self) -> Option<Network> {
+        if self.name.as_str() == BUILT_IN && self.origin().is_none() {
+            return Some(Network::Home);
+        }
+        self.origin().map(Origin::network)
+    }
+
+    /// Returns whether two agents are at different locations, based on their sites and addresses.
+    pub fn is_apart_from(&self, other: &LiveAgent) -> bool {
+        let have_sites = !self.groups.is_empty() && !other.groups.is_empty();
+        if have_sites && !self.groups.iter().any(|group| other.groups.contains(group)) {
+            return true;
+        }
+        match (self.origin(), other.origin()) {
+            (Some(ours), Some(theirs)) => ours.is_apart_from(theirs),
+            (Some(remote), None) => {
+                other.name.as_str() == BUILT_IN && remote.is_apart_from_manager()
+            }
+            (None, Some(_)) => other.is_apart_from(self),
+            (None, None) => false,
+        }
+    }
+}

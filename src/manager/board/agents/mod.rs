@@ -1,0 +1,284 @@
+//! The agents: their connections, the records that they deliver, and their sites.
+
+mod guesses;
+mod link_state;
+mod live_agent;
+mod origin;
+mod site;
+
+use std::collections::HashMap;
+use std::ops::Index;
+use std::sync::Arc;
+
+use super::announced::Announced;
+use super::clock_step::ClockStep;
+use super::rows::Rows;
+use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
+use crate::manager::silences::Muted;
+use crate::model::alert::{Change, Condition};
+use crate::model::config::{Catalogue, Fleet, FleetAgent};
+use crate::model::maintenance::Span;
+use crate::model::record::Record;
+use crate::model::{Epoch, Name, Wall};
+use crate::net::link::protocol::TargetNow;
+
+use guesses::Guesses;
+pub(crate) use link_state::AWAY_AFTER;
+pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
+pub(super) use live_agent::LiveAgent;
+pub(crate) use origin::{Network, Origin};
+use site::Sites;
+pub(super) use site::describe_path_fault;
+
+/// The agents of the fleet.
+#[derive(Debug, Default)]
+pub(super) struct Agents {
+    /// In fleet file order.
+    agents: Vec<LiveAgent>,
+    indexes: HashMap<Name, AgentNo>,
+    sites: Sites,
+    guesses: Guesses,
+    is_rehearsal: bool,
+}
+
+impl Index<AgentNo> for Agents {
+    type Output = LiveAgent;
+
+    fn index(&self, agent: AgentNo) -> &LiveAgent {
+        &self.agents[agent]
+    }
+}
+
+impl Agents {
+    /// Creates the agents of a rehearsal, which can't be told that a guess is wrong.
+    pub fn for_rehearsal() -> Agents {
+        Agents { is_rehearsal: true, ..Agents::default() }
+    }
+
+    /// Applies a new fleet. An agent keeps its state as long as it keeps its name.
+    pub fn set_fleet(&mut self, fleet: &Fleet, catalogue: &Arc<Catalogue>) {
+        let old_names: Vec<Name> = self.iter().map(|agent| agent.name.clone()).collect();
+        let mut old: HashMap<&Name, LiveAgent> =
+            old_names.iter().zip(self.agents.drain(..)).collect();
+        self.indexes.clear();
+        for (no, FleetAgent { name, .. }) in (0..).map(AgentNo).zip(&fleet.agents) {
+            let mut agent = old.remove(name).unwrap_or_else(|| LiveAgent::new(name.clone()));
+            agent.reconfigure(no, fleet.groups_of(name), catalogue);
+            self.agents.push(agent);
+            self.indexes.insert(name.clone(), no);
+        }
+        self.sites.set_agents(&old_names, &self.agents);
+    }
+
+    pub fn find(&self, name: &Name) -> Option<AgentNo> {
+        self.indexes.get(name).copied()
+    }
+
+    pub fn all(&self) -> IndexRange<AgentNo> {
+        AgentNo::all(&self.agents)
+    }
+
+    pub fn iter(&self) -> std::slice::Iter<'_, LiveAgent> {
+        self.agents.iter()
+    }
+
+    /// Applies an agent's latest result for each target, as of its record `seq`.
+    pub fn apply_latest_results(
+        &mut self,
+        rows: &mut Rows,
+        agent: AgentNo,
+        (epoch, seq): (Epoch, u64),
+        entries: &[TargetNow],
+        now: Wall,
+    ) {
+        self.agents[agent].apply_latest_results(rows, epoch, seq, entries, now);
+    }
+
+    /// Moves the position of an agent's newest record in `epoch` back to `seq`.
+    pub fn rewind(&mut self, agent: AgentNo, epoch: Epoch, seq: u64) {
+        let newest = &mut self.agents[agent].newest;
+        if newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
+            *newest = Some((epoch, seq));
+        }
+    }
+
+    /// Applies a record to its agent's site and rows. Returns the row of a current result.
+    pub fn apply_record(
+        &mut self,
+        rows: &mut Rows,
+        agent: AgentNo,
+        epoch: Epoch,
+        record: &Record,
+        mut manager_time: impl FnMut(Wall) -> Wall,
+        now: Wall,
+    ) -> Option<RowNo> {
+        self.sites.apply_record(agent, epoch, record, manager_time(record.at));
+        self.agents[agent].apply_record(rows, epoch, record, manager_time, now)
+    }
+
+    /// Records that `record` has just arrived from an agent. `row` is that of a current result.
+    pub fn record_arrival(
+        &mut self,
+        rows: &mut Rows,
+        agent: AgentNo,
+        record: &Record,
+        row: Option<RowNo>,
+        now: Wall,
+    ) {
+        let agent = &mut self.agents[agent];
+        if let Some(row) = row {
+            // A live record shows that the target is being probed right now, even if the agent's
+            // clock is wrong.
+            rows.mark_reported(row, agent.connected_link().map(|_| now));
+        }
+        agent.record_delivery(rows, &record.body, now);
+    }
+
+    /// Updates the state of an agent's connection.
+    ///
+    /// Returns a line for the event log if the agent has disconnected again before its reconnection
+    /// was announced. Its condition doesn't change then, but the reason is often the only clue to
+    /// what is wrong with the link.
+    pub fn set_link(&mut self, rows: &Rows, index: AgentNo, link: LinkState) -> Option<String> {
+        let agent = &mut self.agents[index];
+        let mut notice = None;
+        if agent.connected_link().is_some() && !link.connected {
+            self.sites.begin_absence(index, link.last_contact());
+            if agent.announced.is(Condition::Away) {
+                notice = Some(format!("agent {} away again: {}", agent.name, link.last_error));
+            }
+        }
+        agent.has_delivered &= link.connected;
+        agent.link = Some(link);
+        agent.update_uplink(rows);
+        notice
+    }
+
+    /// Updates an agent's uplink and site from the current timelines. Returns a line for the event
+    /// log if that reveals the cause of a past disconnection.
+    pub fn evaluate(&mut self, rows: &Rows, agent: AgentNo, now: Wall) -> Option<String> {
+        self.agents[agent].update_uplink(rows);
+        self.sites.review_absence(&self.agents, rows, agent, now)
+    }
+
+    /// Returns the change to announce for an agent, if any.
+    ///
+    /// An agent that has reconnected is still reported as disconnected until its results arrive,
+    /// because a link can be good enough to connect but too poor to deliver data. The announcement
+    /// is also delayed briefly while the cause of a disconnection is being determined, or while
+    /// other agents may still disprove a suspected internet outage.
+    pub fn announce(&mut self, rows: &Rows, index: AgentNo, now: Wall) -> Option<Change> {
+        let agent = &self.agents[index];
+        let is_undecided = agent.awaits_results(rows, now)
+            || self.sites.view(&self.agents, rows).awaits_cause(index, now)
+            || (!self.is_rehearsal && self.guesses.awaits_witness(&self.agents, agent, now));
+        if is_undecided { None } else { self.agents[index].announce(now) }
+    }
+
+    /// Returns whether the timelines show a change of some agent's uplink that has not been
+    /// evaluated yet.
+    pub fn has_uplink_change(&self, rows: &Rows) -> bool {
+        self.all().any(|agent| {
+            let is_down = rows.timelines().uplink_down(agent).is_some();
+            let was_down = self.agents[agent].uplink_down.is_some();
+            !rows.layout().anchors[agent].is_empty() && is_down != was_down
+        })
+    }
+
+    /// Returns the agents that should now be told that they are wrong to suspect an internet
+    /// outage.
+    pub fn overrule_guesses(&mut self, rows: &Rows, now: Wall) -> Vec<Name> {
+        self.guesses.overrule(&self.agents, rows, now)
+    }
+
+    pub fn take_unexplained_absence(&mut self, agent: AgentNo) -> Option<Span> {
+        self.sites.take_unexplained_absence(agent)
+    }
+
+    /// Describes the cause of the outage that `change` ends, if it is known.
+    pub fn describe_site_outage(
+        &self,
+        rows: &Rows,
+        agent: AgentNo,
+        change: &Change,
+        now: Wall,
+    ) -> Option<String> {
+        self.sites.view(&self.agents, rows).describe_site_outage(agent, change, now)
+    }
+
+    pub fn update_mutes(&mut self, muted: &Muted<'_>) {
+        for agent in &mut self.agents {
+            agent.muted = agent.groups.iter().find_map(|group| muted.cause_of_group(group));
+        }
+    }
+
+    /// Restarts the grace period that each agent has to deliver its results.
+    pub fn wake(&mut self, now: Wall) {
+        self.sites.wake(now);
+        for agent in &mut self.agents {
+            agent.resumed_at = now;
+        }
+    }
+
+    pub fn shift_times(&mut self, step: ClockStep) {
+        self.sites.shift_times(step);
+        for agent in &mut self.agents {
+            agent.shift_times(step);
+        }
+    }
+
+    /// Returns the agents whose uplink is down, with the time it went down.
+    pub fn uplink_outages(&self) -> impl Iterator<Item = (Name, Wall)> {
+        self.iter().filter_map(|agent| Some((agent.name.clone(), agent.uplink_down?)))
+    }
+
+    /// Restores the uplink outages that had been announced before the manager restarted.
+    pub fn restore_uplink_outages(&mut self, outages: &[(Name, Wall)]) {
+        for (name, since) in outages {
+            let Some(agent) = self.find(name) else { continue };
+            self.agents[agent].uplink_down = Some(*since);
+            self.agents[agent].announced = Announced(Some(Condition::UplinkDown.since(*since)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{agents_of, at, fleet, name, rows_of};
+
+    fn link(connected: bool, second: u64) -> LinkState {
+        let last_error = if connected { "" } else { "closed" }.to_string();
+        LinkState { connected, since: at(second), last_error, ..LinkState::default() }
+    }
+
+    #[test]
+    fn a_reconnection_is_announced_only_once_results_arrive() {
+        let fleet = fleet(&["a"], &["web"], "1");
+        let mut rows = rows_of(&fleet, &[("a", "web", "+")]);
+        let mut agents = agents_of(&fleet);
+        let a = AgentNo(0);
+        let mut announce = |rows: &Rows, connected: bool, second: u64| {
+            let notice = agents.set_link(rows, a, link(connected, second));
+            let change = agents.announce(rows, a, at(second));
+            (change.map(|change| change.is.condition), notice)
+        };
+        assert_eq!(announce(&rows, true, 0), (Some(Condition::Fine), None));
+        assert_eq!(announce(&rows, false, 5), (Some(Condition::Away), None));
+        assert_eq!(announce(&rows, true, 100), (None, None));
+        assert_eq!(announce(&rows, false, 105), (None, Some("agent a away again: closed".into())));
+        rows.mark_reported(RowNo(0), Some(at(110)));
+        assert_eq!(announce(&rows, true, 110), (Some(Condition::Fine), None));
+    }
+
+    #[test]
+    fn an_agent_keeps_its_state_when_the_fleet_is_reordered() {
+        let mut agents = agents_of(&fleet(&["a", "b"], &["web"], "1"));
+        agents.restore_uplink_outages(&[(name("b"), at(5)), (name("gone"), at(6))]);
+        let reordered = fleet(&["b", "c"], &["web"], "1");
+        agents.set_fleet(&reordered, &reordered.catalogue());
+        assert_eq!(agents.find(&name("b")), Some(AgentNo(0)));
+        assert_eq!(agents.find(&name("a")), None);
+        assert_eq!(agents.uplink_outages().collect::<Vec<_>>(), [(name("b"), at(5))]);
+    }
+}

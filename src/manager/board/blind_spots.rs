@@ -1,0 +1,246 @@
+//! Finds blind spots: targets whose state is unknown because no agent delivers usable results for
+//! them.
+//!
+//! Such a target is neither up nor down, so it would never trigger an outage alert. This module
+//! collects the evidence that [`diagnose`] uses to determine the cause, and how long to wait before
+//! reporting it.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use super::agents::Agents;
+use super::rows::Rows;
+use super::targets::Targets;
+use super::unassigned::{Unassigned, UnassignedTarget};
+use crate::base::units::pluralize;
+use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, diagnose};
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::model::alert::Condition;
+use crate::model::{Name, Wall};
+use crate::probe::schedule::FIRST_PROBE_WITHIN;
+
+/// The status text for an agent that has reconnected but delivers no results.
+pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
+/// Maximum number of reasons that are listed for why an agent can't check its targets.
+const NOTES_MAX: usize = 3;
+
+/// The placeholder for the agent's name in alerts about unassigned targets.
+static NO_AGENT: LazyLock<Name> = LazyLock::new(|| "none".parse().expect("a valid name"));
+
+/// The reason why one agent can't tell whether an unmuted target is up or down.
+#[derive(Debug, Clone, Copy)]
+pub struct BlindSpot<'a> {
+    pub(crate) target: &'a Name,
+    pub(crate) agent: &'a Name,
+    pub(crate) cause: Blindness,
+    /// Describes why the agent can't check the target. It may contain untrusted text.
+    pub(crate) reason: &'a str,
+    /// When the target's state became stale (no recent results) or unknown.
+    pub(crate) since: Wall,
+    /// The earliest time at which the problem may be reported. By then, every agent that probes the
+    /// target has used up its grace period for delivering a result.
+    pub(crate) due: Wall,
+    /// When the target was added, last unmuted or last had a conclusive result, whichever is
+    /// latest. Any notification sent before this time was about an earlier failure to check the
+    /// target, not the current one.
+    pub(crate) fine_at: Wall,
+    /// Whether the target can't be checked because of a problem that is already reported for the
+    /// agent itself, such as a disconnection or an uplink outage.
+    pub(crate) is_explained: bool,
+}
+
+/// Whether the manager can tell what state a target is in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Visibility {
+    /// The manager has been able to tell the target's state since the given time.
+    Visible(Wall),
+    /// The manager can't tell the target's state: it is stale or unknown, or no agent has confirmed
+    /// it yet.
+    Lost,
+    Muted,
+    /// The target is no longer in the fleet.
+    Removed,
+}
+
+/// The parts of the board that tell which targets can't be checked, and why.
+pub(super) struct BlindSpots<'a> {
+    pub rows: &'a Rows,
+    pub agents: &'a Agents,
+    pub targets: &'a Targets,
+    pub unassigned: &'a Unassigned,
+    /// Whether the records come from a replay of stored history instead of from live agents.
+    pub is_rehearsal: bool,
+}
+
+impl<'a> BlindSpots<'a> {
+    /// Returns the reasons why agents can't check targets, for all unmuted targets whose state is
+    /// stale or unknown. This includes problems that are too recent to be reported yet.
+    pub fn all(&self) -> Vec<BlindSpot<'a>> {
+        let mut spots = Vec::new();
+        for &target in self.targets.lost() {
+            let target_state = &self.targets[target];
+            let Some(since) = target_state.lost_at else { continue };
+            if target_state.muted.is_some() {
+                continue;
+            }
+
+            let first_spot = spots.len();
+            let mut due = since;
+            for row in self.rows.layout().rows_of(target) {
+                let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
+                due = due.max(diagnosis.due);
+                // When replaying stored history, don't report the target as uncheckable if the
+                // evidence is inconclusive. A gap in its results may only mean that the manager was
+                // not running.
+                if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
+                    spots.push(self.blind_spot(row, diagnosis, since));
+                }
+            }
+            for spot in &mut spots[first_spot..] {
+                spot.due = due;
+            }
+        }
+        // Report targets that no agent probes, except when replaying stored history, which doesn't
+        // record when a target was unassigned.
+        if !self.is_rehearsal {
+            let unmuted = self.unassigned.all().iter().filter(|target| !target.is_muted);
+            spots.extend(unmuted.map(unassigned_blind_spot));
+        }
+        spots
+    }
+
+    /// Returns whether a gap in a target's results may be harmless, for example because the manager
+    /// was not running. A replay of stored history raises no "target can't be checked" alert for
+    /// such a gap.
+    fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
+        // Also treat the gap as harmless if the agent was disconnected and has never reported on
+        // the target, because the target may not have been in the fleet yet.
+        cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
+    }
+
+    /// Builds a `BlindSpot` for the agent-target pair `index`, describing why the agent can't check
+    /// the target. `since` is when the target's state became stale or unknown.
+    fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'a> {
+        let Diagnosis { cause, due } = diagnosis;
+        let row = &self.rows[index];
+        let unmuted_at = self.targets[self.rows.layout().target_of(index)].unmuted_at;
+        BlindSpot {
+            target: &row.target.name,
+            agent: &row.agent,
+            cause,
+            reason: match cause {
+                Blindness::CannotProbe => row.own_error().unwrap_or(cause.description()),
+                _ => cause.description(),
+            },
+            since,
+            due,
+            fine_at: row.usable_at.max(row.started_at).max(unmuted_at),
+            is_explained: self.agents[self.rows.layout().agents[index]]
+                .explains(cause, &row.target.name),
+        }
+    }
+
+    /// Collects the facts needed to diagnose why an agent can't tell a target's state. `index`
+    /// identifies the agent-target pair, and `lost_at` is when its state became stale or unknown.
+    fn evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
+        let row = &self.rows[index];
+        let agent = &self.agents[self.rows.layout().agents[index]];
+        let state = self.rows.timelines().row(index).state();
+        let interval = row.current().interval.max(row.target.interval);
+        // Don't wait for the first result of a heartbeat check, because its state is known as soon
+        // as its agent has started.
+        let first_within = if row.target.kind.is_heartbeat() {
+            Duration::ZERO
+        } else {
+            interval.min(FIRST_PROBE_WITHIN) + row.target.timeout
+        };
+        Evidence {
+            state,
+            latest: row.latest_probe(state),
+            is_away: agent.announced.is(Condition::Away),
+            is_uplink_down: agent.uplink_down.is_some(),
+            lost_at,
+            started_at: row.started_at,
+            result_at: row.last_seen.unwrap_or_default(),
+            stale_at: row.stale_at(),
+            resumed_at: agent.resumed_at,
+            backlog_at: agent.awaited_record.and(agent.result_at),
+            interval,
+            timeout: row.target.timeout,
+            first_within,
+            down_after: self.rows.rules(self.rows.layout().target_of(index)).down_after,
+        }
+    }
+
+    /// Returns whether the manager can tell what state the target `name` is in.
+    pub fn visibility(&self, name: &Name) -> Visibility {
+        let Some(index) = self.rows.layout().target_index(name) else {
+            return match self.unassigned.get(name) {
+                Some(target) if target.is_muted => Visibility::Muted,
+                Some(_) => Visibility::Lost,
+                None => Visibility::Removed,
+            };
+        };
+        let target = &self.targets[index];
+        if target.muted.is_some() {
+            Visibility::Muted
+        } else if self.rows.is_reported(index)
+            && target.lost_at.is_none()
+            && target.visible_at > Wall(0)
+        {
+            Visibility::Visible(target.visible_at)
+        } else {
+            Visibility::Lost
+        }
+    }
+
+    /// Returns the unmuted targets whose state is stale or unknown because `agent` can't check
+    /// them.
+    pub fn lost_targets_of(&self, agent: AgentNo) -> Vec<&'a str> {
+        let name = &self.agents[agent].name;
+        let spots = self.all().into_iter().filter(|spot| spot.agent == name);
+        spots.map(|spot| spot.target.as_str()).collect()
+    }
+
+    /// Describes, for each agent, how many targets it can't check and why. Causes that are already
+    /// reported as a problem of the agent itself are omitted. So are problems that are still within
+    /// their grace period. An agent that has reconnected but delivers no results gets a note that
+    /// says so.
+    pub fn notes(&self, now: Wall) -> HashMap<&'a Name, Vec<String>> {
+        let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
+        for spot in self.all() {
+            if spot.due <= now && !spot.is_explained && spot.cause != Blindness::Away {
+                *counts.entry((spot.agent, spot.reason)).or_default() += 1;
+            }
+        }
+        let mut notes: HashMap<&Name, Vec<String>> = HashMap::new();
+        for agent in self.agents.iter() {
+            let is_connected = agent.link.as_ref().is_some_and(|link| link.connected);
+            if is_connected && agent.announced.is(Condition::Away) && !agent.has_delivered {
+                notes.insert(&agent.name, vec![NOT_DELIVERING.to_string()]);
+            }
+        }
+        for ((agent, reason), count) in counts {
+            let notes = notes.entry(agent).or_default();
+            if notes.len() < NOTES_MAX {
+                notes.push(format!("cannot check {}: {reason}", pluralize(count, "target")));
+            }
+        }
+        notes
+    }
+}
+
+fn unassigned_blind_spot(target: &UnassignedTarget) -> BlindSpot<'_> {
+    let (reason, due) = target.reason_and_due_time();
+    BlindSpot {
+        target: &target.name,
+        agent: &NO_AGENT,
+        cause: Blindness::Unassigned,
+        reason,
+        since: target.since,
+        due,
+        fine_at: target.since,
+        is_explained: false,
+    }
+}

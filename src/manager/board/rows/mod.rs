@@ -1,0 +1,348 @@
+//! What the agents have measured: the rows, and the timelines of rows and targets that follow from
+//! them.
+//!
+//! New input only marks its row dirty. [`Rows::update_timelines`] then processes the dirty rows and
+//! those whose last result has become too old, so its cost depends on the number of changes rather
+//! than the number of targets.
+
+mod live_row;
+
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Index;
+use std::time::Duration;
+
+use super::clock_step::ClockStep;
+use crate::manager::evaluate::certificate::worst;
+use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
+use crate::manager::evaluate::record_router::RecordRouter;
+use crate::model::alert::Condition;
+use crate::model::config::{Catalogue, Fleet, FleetAgent, Matcher};
+use crate::model::maintenance::{Span, TargetAndGroup};
+use crate::model::record::{Body, Record};
+use crate::model::{Certificate, Name, Rules, Sample, Target, Wall};
+
+pub use live_row::RowState;
+pub(super) use live_row::{LiveRow, RowResult, latest_result};
+
+/// The rows of the fleet, and their timelines.
+#[derive(Debug, Default)]
+pub(super) struct Rows {
+    /// Sorted by target name and then by agent name.
+    rows: Vec<LiveRow>,
+    layout: FleetLayout,
+    timelines: FleetTimelines,
+    /// The rows whose timeline may have changed, without duplicates.
+    dirty: Vec<RowNo>,
+    /// One timer per row, set to the earliest time at which its last result can become too old.
+    stale_timers: BTreeSet<(Wall, RowNo)>,
+    replayed_from: Wall,
+}
+
+impl Index<RowNo> for Rows {
+    type Output = LiveRow;
+
+    fn index(&self, row: RowNo) -> &LiveRow {
+        &self.rows[row]
+    }
+}
+
+impl Rows {
+    /// Rebuilds the rows for `fleet`, keeping the results of those that remain. `rename` gives each
+    /// target's name in the new fleet.
+    pub fn set_fleet(
+        &mut self,
+        fleet: &Fleet,
+        catalogue: &Catalogue,
+        rename: impl Fn(&Name) -> Name,
+        now: Wall,
+    ) {
+        let mut old_rows = HashMap::with_capacity(self.rows.len());
+        for row in self.rows.drain(..) {
+            old_rows.insert((row.agent.clone(), rename(&row.target.name)), row);
+        }
+        for FleetAgent { name, .. } in &fleet.agents {
+            for monitored in fleet.watched_by(name) {
+                let old_row = old_rows.remove(&(name.clone(), monitored.target.name.clone()));
+                self.rows.push(match old_row {
+                    Some(row) => row.reconfigured(monitored),
+                    None => LiveRow::new(name.clone(), monitored, now),
+                });
+            }
+        }
+        drop(old_rows);
+        self.rows.shrink_to_fit();
+        self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
+        self.layout =
+            FleetLayout::new(fleet, catalogue, Span::ALL, self.rows.iter().map(LiveRow::names));
+        self.timelines = FleetTimelines::new(&self.layout);
+        self.mark_all_dirty();
+    }
+
+    /// Applies `change` to a row, and marks the row dirty if its timeline may have changed.
+    pub fn update(&mut self, row: RowNo, change: impl FnOnce(&mut LiveRow)) {
+        change(&mut self.rows[row]);
+        mark_dirty(&mut self.dirty, row, &mut self.rows[row]);
+    }
+
+    /// Applies `change` to each row of `agent`.
+    pub fn update_agent(&mut self, agent: AgentNo, change: impl Fn(&mut LiveRow)) {
+        for row in self.all() {
+            if self.layout.agents[row] == agent {
+                self.update(row, &change);
+            }
+        }
+    }
+
+    /// Applies a record of `agent` to the rows that it concerns. If the record is a result, returns
+    /// its row.
+    pub fn apply_record(
+        &mut self,
+        agent: AgentNo,
+        router: &mut RecordRouter,
+        matcher: &Matcher,
+        record: &Record,
+        mut manager_time: impl FnMut(Wall) -> Wall,
+        now: Wall,
+    ) -> Option<RowNo> {
+        let layout = &self.layout;
+        let mut result_row = None;
+        let has_restarted = router.route(
+            record,
+            &mut manager_time,
+            |target: &Name, at| layout.row(agent, &matcher.target(target, at)?.label),
+            |row| layout.targets[layout.target_of(row)].host,
+            &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
+                let row = &mut self.rows[row_no];
+                row.apply_record(at.min(now), row_record);
+                if let Some(sample) = sample {
+                    row.apply_sample(sample);
+                    result_row = Some(row_no);
+                }
+                mark_dirty(&mut self.dirty, row_no, row);
+            },
+        );
+        if let Body::Note { target, text, .. } = &record.body {
+            let matched = matcher.target(target, manager_time(record.at));
+            if let Some(row) = matched.and_then(|matched| layout.row(agent, &matched.label)) {
+                self.rows[row].note = (!text.is_empty()).then(|| text.as_str().into());
+            }
+        }
+        if has_restarted {
+            let restarted_at = manager_time(record.at).min(now);
+            self.update_agent(agent, |row| row.timeline.mark_stale_if_overdue(restarted_at));
+        }
+        result_row
+    }
+
+    /// Records that a live result has arrived. `seen_at` is set if that shows the target to be
+    /// probed at that time.
+    pub fn mark_reported(&mut self, row: RowNo, seen_at: Option<Wall>) {
+        let row = &mut self.rows[row];
+        row.reported = true;
+        row.last_seen = row.last_seen.max(seen_at);
+    }
+
+    /// Records that the agent skipped the row's latest probe for lack of resources.
+    pub fn mark_skipped(&mut self, row: RowNo) {
+        self.rows[row].is_skipped = true;
+    }
+
+    /// Starts the timelines of `agent`, if it is in the fleet, at `since`.
+    pub fn set_replay_start(&mut self, agent: Option<AgentNo>, since: Wall) {
+        self.replayed_from = self.replayed_from.max(since);
+        if let Some(agent) = agent {
+            self.update_agent(agent, |row| row.timeline.set_start(since));
+        }
+    }
+
+    /// Restores the state that a row had before the manager restarted.
+    pub fn restore(&mut self, row: RowNo, state: &RowState) {
+        self.update(row, |LiveRow { timeline, .. }| {
+            timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
+            timeline.restore(state.verdict, state.since);
+        });
+    }
+
+    pub fn shift_times(&mut self, step: ClockStep) {
+        for row in &mut self.rows {
+            row.shift_times(step.since, step.by_ms);
+        }
+        self.mark_all_dirty();
+    }
+
+    pub fn mark_all_dirty(&mut self) {
+        self.dirty.clear();
+        self.stale_timers.clear();
+        for (no, row) in (0..).map(RowNo).zip(&mut self.rows) {
+            row.invalidate();
+            mark_dirty(&mut self.dirty, no, row);
+        }
+    }
+
+    pub fn has_dirty(&self) -> bool {
+        !self.dirty.is_empty()
+    }
+
+    /// Recomputes the timeline of each row that has new input or has just gone stale, and returns
+    /// the targets that this may affect.
+    pub fn update_timelines(&mut self, now: Wall) -> BTreeSet<TargetNo> {
+        let dirty = std::mem::take(&mut self.dirty);
+        let mut targets: BTreeSet<TargetNo> =
+            dirty.iter().map(|row| self.layout.target_of(*row)).collect();
+
+        let expired: Vec<RowNo> = take_due(&mut self.stale_timers, now).collect();
+        for &row_no in &expired {
+            self.rows[row_no].stale_timer_at = Wall(0);
+        }
+        for row_no in dirty.into_iter().chain(expired) {
+            let row = &mut self.rows[row_no];
+            row.is_dirty = false;
+            if let Some(timeline) = row.take_changed_timeline(now) {
+                self.timelines.set_row(&self.layout, row_no, timeline);
+            }
+            if let Some(at) = row.arm_stale_timer(now) {
+                self.stale_timers.insert((at, row_no));
+            }
+        }
+        targets.extend(self.timelines.update(&self.layout, now));
+        targets
+    }
+
+    /// Returns when the next row goes stale unless a result arrives.
+    pub fn next_stale_at(&mut self) -> Option<Wall> {
+        // A timer is too early if a result has arrived since it was set, so reschedule timers until
+        // the first one is accurate.
+        while let Some((at, row_no)) = self.stale_timers.first().copied() {
+            let row = &mut self.rows[row_no];
+            row.stale_timer_at = Wall(0);
+            let Some(later) = row.arm_stale_timer(at) else { return Some(at) };
+            self.stale_timers.pop_first();
+            self.stale_timers.insert((later, row_no));
+        }
+        None
+    }
+
+    pub fn layout(&self) -> &FleetLayout {
+        &self.layout
+    }
+
+    pub fn timelines(&self) -> &FleetTimelines {
+        &self.timelines
+    }
+
+    /// Returns the time from which the stored history was replayed. The timelines are incomplete
+    /// before it.
+    pub fn replayed_from(&self) -> Wall {
+        self.replayed_from
+    }
+
+    pub fn all(&self) -> IndexRange<RowNo> {
+        RowNo::all(&self.rows)
+    }
+
+    pub fn of_agent(&self, agent: AgentNo) -> impl Iterator<Item = RowNo> + Clone {
+        self.all().filter(move |row| self.layout.agents[*row] == agent)
+    }
+
+    /// Returns a target as configured in the fleet file.
+    pub fn target_config(&self, target: TargetNo) -> &Target {
+        let mut rows = self.layout.rows_of(target);
+        &self.rows[rows.next().expect("every target has at least one row")].target
+    }
+
+    /// Returns a target's name and group, which silences and maintenance windows match against.
+    pub fn name_and_group(&self, target: TargetNo) -> TargetAndGroup<'_> {
+        (&self.target_config(target).name, self.layout.targets[target].group.as_ref())
+    }
+
+    /// Returns a target's current rules.
+    pub fn rules(&self, target: TargetNo) -> &Rules {
+        &self.layout.targets[target].rules.now
+    }
+
+    /// Returns whether any agent has reported on a target since the manager started. Until then,
+    /// its state is restored from the stored history and may be out of date.
+    pub fn is_reported(&self, target: TargetNo) -> bool {
+        self.layout.rows_of(target).any(|row| self.rows[row].reported)
+    }
+
+    /// Returns whether a target is responding, or `None` if that is unknown or unconfirmed.
+    pub fn is_responding(&self, target: TargetNo) -> Option<bool> {
+        if !self.is_reported(target) {
+            return None;
+        }
+        self.timelines.target(target).state().is_responding()
+    }
+
+    /// Returns whether a target is a heartbeat check that has had no check-in yet and has not
+    /// missed a deadline.
+    pub fn is_waiting(&self, target: TargetNo) -> bool {
+        self.timelines.target(target).state() == State::Unknown
+            && self.layout.rows_of(target).any(|row| self.rows[row].is_waiting())
+    }
+
+    /// Returns a target's certificate, or the worst one if its agents see several.
+    pub fn certificate(&self, target: TargetNo) -> Option<&Certificate> {
+        let rows = self.layout.rows_of(target).map(|row| &self.rows[row]);
+        worst(rows.filter_map(|row| row.certificate.as_ref()))
+    }
+
+    /// Returns the agent-target pairs of `target` whose results are consistent with `condition`.
+    pub fn agreeing(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
+        let mut rows = Vec::new();
+        for row in self.layout.rows_of(target) {
+            let timeline = self.timelines.row(row);
+            let agrees = match condition {
+                Condition::Flapping => timeline.changes.len() > 1,
+                Condition::Down => timeline.state() == State::Down,
+                Condition::Slow => timeline.state() == State::Slow,
+                _ => timeline.state().is_responding() == Some(true),
+            };
+            if agrees {
+                rows.push(&self.rows[row]);
+            }
+        }
+        rows
+    }
+}
+
+/// Adds a row to `dirty` if new input may have changed its timeline.
+fn mark_dirty(dirty: &mut Vec<RowNo>, no: RowNo, row: &mut LiveRow) {
+    let may_have_changed = row.current().changed || row.is_stale;
+    if may_have_changed && !row.is_dirty {
+        row.is_dirty = true;
+        dirty.push(no);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::at;
+    use crate::manager::board::tests::{fleet, name, rows_of};
+
+    #[test]
+    fn only_rows_with_new_input_or_an_overdue_result_are_recomputed() {
+        let mut rows =
+            rows_of(&fleet(&["a"], &["db", "web"], "1"), &[("a", "db", "++"), ("a", "web", "++")]);
+        assert!(rows.update_timelines(at(11)).is_empty());
+
+        let stale_at = rows.next_stale_at().unwrap();
+        assert!(rows.update_timelines(stale_at.before(Duration::from_millis(1))).is_empty());
+        rows.mark_reported(RowNo(0), Some(at(30)));
+        assert_eq!(rows.update_timelines(stale_at), BTreeSet::from([TargetNo(1)]));
+        let states = [0, 1].map(|target| rows.timelines().target(TargetNo(target)).state());
+        assert_eq!(states, [State::Up, State::Stale]);
+    }
+
+    #[test]
+    fn a_renamed_target_keeps_its_results() {
+        let mut rows = rows_of(&fleet(&["a"], &["db"], "1"), &[("a", "db", "xxx")]);
+        let renamed = fleet(&["a"], &["sql"], "1");
+        rows.set_fleet(&renamed, &renamed.catalogue(), |_| name("sql"), at(21));
+        rows.update_timelines(at(21));
+        assert_eq!(rows.is_responding(TargetNo(0)), Some(false));
+    }
+}

@@ -1,0 +1,89 @@
+//! The part of the board that is saved in `events.json`, so that a restart repeats no announcement.
+
+use std::sync::Arc;
+
+use super::event::Event;
+use crate::base::json::object_fields;
+use crate::model::alert::Condition;
+use crate::model::{Name, Wall};
+
+/// The recent events, and the last announced state of each target or uplink that has a problem.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct SavedAnnouncements {
+    /// The most recent events, oldest first.
+    pub events: Vec<Arc<Event>>,
+    /// The last announced condition of each target that has a problem. Files from earlier versions
+    /// also list healthy targets.
+    pub targets: Vec<TargetState>,
+    /// The most recent finished outages of each target.
+    pub outages: Vec<(Name, FinishedOutage)>,
+    /// The sequence number that was most recently assigned to a finished outage.
+    pub ended: u64,
+    /// The agents whose uplink is down, with the time it went down.
+    pub uplink_down: Vec<(Name, Wall)>,
+    /// The time of the latest fleet file edit when this state was saved. If later edits have
+    /// renamed targets, the saved names must be updated when the state is restored.
+    pub named_at: Option<Wall>,
+    /// The parts of outages that don't count as downtime, as `(target, (start, end))`. These are
+    /// periods in which the target's state was unknown, and maintenance windows that are excluded
+    /// from uptime.
+    pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
+}
+
+/// The last announced condition of a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TargetState {
+    pub target: Name,
+    pub condition: Condition,
+    pub since: Wall,
+}
+
+/// The period of an outage that has ended, and the outage's sequence number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FinishedOutage {
+    /// The outage's sequence number, or 0 if it triggers no notification. Outages are numbered from
+    /// 1 across all targets, in order of discovery.
+    pub no: u64,
+    pub from: Wall,
+    pub until: Wall,
+}
+
+object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps);
+object_fields!(TargetState: target, condition, since);
+object_fields!(FinishedOutage: no, from, until);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::json::{self, Field};
+    use crate::manager::board::Board;
+    use crate::manager::board::event::EVENTS_MAX;
+    use crate::model::alert::{Change, Subject};
+
+    #[test]
+    fn announced_conditions_and_events_survive_a_restart() {
+        let (web, attic): (Name, Name) = ("web".parse().unwrap(), "attic".parse().unwrap());
+        let mut board = Board::default();
+        (0..EVENTS_MAX).for_each(|no| board.log_event(format!("\"{no}\"\u{1b}"), Wall(1)));
+        let (was, is) = (Condition::Fine.since(Wall(1)), Condition::Away.since(Wall(2)));
+        board.log_change(Change::new(Subject::Agent(attic.clone()), was, is), Wall(2));
+        let state = TargetState { target: web, condition: Condition::Flapping, since: Wall(6) };
+        let announced = SavedAnnouncements {
+            targets: vec![state],
+            uplink_down: vec![(attic, Wall(7))],
+            ..board.saved_announcements()
+        };
+        let text = announced.json();
+        assert_eq!(
+            SavedAnnouncements::read(&json::parse(text.as_bytes()).unwrap()).as_ref(),
+            Ok(&announced)
+        );
+        // The new board has no fleet yet.
+        let mut board = Board::from_saved(announced.clone());
+        assert_eq!(board.saved_announcements(), announced);
+        board.log_event("another".to_string(), Wall(1));
+        let events = board.events_after(0);
+        let last = EVENTS_MAX as u64 + 2;
+        assert_eq!((events.len(), events[0].no, board.last_event()), (EVENTS_MAX, 3, last));
+    }
+}

@@ -1,0 +1,140 @@
+//! Decides whether the evidence for an outage is complete enough to announce it.
+//!
+//! Probes are not synchronized, so a target's failure may be detected before that of its dependency
+//! or of the agent's uplink. Just after startup, an agent that can reach the target may not have
+//! reported yet. And an agent's backlog may show that a target was up after all.
+
+use std::time::Duration;
+
+use crate::manager::board::agents::Agents;
+use crate::manager::board::rows::Rows;
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::quorum::target_state;
+use crate::model::Wall;
+use crate::model::alert::Condition;
+
+/// Maximum delay before a target's outage is announced. The announcement is delayed while the real
+/// cause might be the agent's uplink or one of the target's dependencies.
+const DOUBT_MAX: Duration = Duration::from_secs(60);
+/// Maximum time to wait for an agent's first report on a target.
+const REPORTS_WITHIN: Duration = Duration::from_secs(15);
+/// How long to wait for a target's other agents after one of them connects. The others may be about
+/// to connect too, and deliver older results.
+const OTHERS_WITHIN: Duration = Duration::from_secs(60);
+
+/// What the agents have delivered so far.
+#[derive(Clone, Copy)]
+pub(in crate::manager::board) struct Evidence<'a> {
+    pub rows: &'a Rows,
+    pub agents: &'a Agents,
+}
+
+impl Evidence<'_> {
+    /// Returns whether to delay the announcement of a new outage, which has been delayed for
+    /// `held_for` so far.
+    ///
+    /// That is the case while a first report is missing, and for at most [`DOUBT_MAX`] while it is
+    /// uncertain whether the target itself is at fault.
+    pub(super) fn is_in_doubt(&self, target: TargetNo, held_for: Duration, now: Wall) -> bool {
+        self.waits_for_report(target, now)
+            || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
+    }
+
+    /// Returns whether a manager that started at `started_at` is still waiting for some agent's
+    /// first report on a target.
+    pub fn awaits_first_reports(&self, started_at: Wall, now: Wall) -> bool {
+        now.since(started_at) < REPORTS_WITHIN
+            && self.rows.all().any(|row| self.awaits_first_report(row, now))
+    }
+
+    /// Returns whether older results for the target may still arrive. This is the case while one of
+    /// its agents is delivering a backlog. It is also the case shortly after an agent connects,
+    /// because the target's other agents may be about to connect with backlogs of their own.
+    pub(super) fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
+        let mut agents = self
+            .rows
+            .layout()
+            .rows_of(target)
+            .map(|row| &self.agents[self.rows.layout().agents[row]]);
+        agents.any(|agent| match &agent.link {
+            Some(link) if link.connected => {
+                agent.awaited_record.is_some() || now.since(link.since) < OTHERS_WITHIN
+            }
+            _ => false,
+        })
+    }
+
+    /// Returns whether an agent has yet to send its first report on the target, on one of its
+    /// dependencies, or on a target that tests the agent's uplink.
+    fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
+        let rows = self.rows.layout().rows_of(target);
+        let parents = self
+            .rows
+            .layout()
+            .parents(target)
+            .flat_map(|parent| self.rows.layout().rows_of(parent));
+        let anchors = rows.clone().flat_map(|row| self.anchors_for(row));
+        rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
+    }
+
+    /// Returns the target's state, based only on reliable evidence. An agent that reports the
+    /// target as down is ignored if its latest probe succeeded. It is also ignored if the failures
+    /// could be due to an outage of its uplink or of a dependency of the target.
+    fn certain_state(&self, target: TargetNo) -> State {
+        let states = self.rows.layout().rows_of(target).map(|row| {
+            match self.rows.timelines().row(row).state() {
+                State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
+                State::Down if self.may_have_other_cause(target, row) => State::Unknown,
+                state => state,
+            }
+        });
+        target_state(self.rows.rules(target).down_when, states)
+    }
+
+    /// Returns whether the manager is still waiting for an agent's first report on a recently
+    /// assigned target. `row` identifies the agent and the target.
+    fn awaits_first_report(&self, row: RowNo, now: Wall) -> bool {
+        let announced = self.agents[self.rows.layout().agents[row]].announced;
+        let is_disconnected = announced.is(Condition::Away);
+        let row = &self.rows[row];
+        !row.reported && !is_disconnected && now.since(row.created_at) < REPORTS_WITHIN
+    }
+
+    /// Returns whether an agent's failures to reach `target` could be explained by an outage of the
+    /// agent's uplink or of one of the target's dependencies. `row` identifies the agent-target
+    /// pair.
+    fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
+        let since = self.rows.timelines().row(row).latest().map(|(_, since)| since);
+        let anchors = self.anchors_for(row);
+        let mut parents = self.rows.layout().parents(target);
+        self.may_be_down(anchors.iter().copied(), since)
+            || parents.any(|parent| self.may_be_down(self.rows.layout().rows_of(parent), since))
+    }
+
+    /// Returns the targets that test an agent's uplink, as agent-target pairs. The agent is the one
+    /// in the pair `row`.
+    ///
+    /// The list is empty if the target in `row` is a heartbeat check, because an uplink outage
+    /// doesn't suppress heartbeat failures.
+    fn anchors_for(&self, row: RowNo) -> &[RowNo] {
+        if self.rows[row].target.kind.is_heartbeat() {
+            return &[];
+        }
+        &self.rows.layout().anchors[self.rows.layout().agents[row]]
+    }
+
+    /// Returns whether the agent-target pairs in `rows` may all be down: at least one is being
+    /// probed, and none has had a successful probe since the time `since`.
+    fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
+        let is_probed = rows.clone().any(|row| match self.rows.timelines().row(row).state() {
+            State::Stale => false,
+            // If the state is still unknown, count this agent-target pair as being probed only if
+            // its latest probe failed. In that case the target may be down, but has not yet failed
+            // often enough to confirm it.
+            State::Unknown => self.rows[row].last_probe_failed(),
+            _ => true,
+        });
+        is_probed && !rows.clone().any(|row| self.rows[row].last_success_at >= since)
+    }
+}

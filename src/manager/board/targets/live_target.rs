@@ -1,0 +1,319 @@
+//! Decides when a change in the condition of a target or its certificate is announced.
+//!
+//! A certificate is a separate subject, and never affects whether its target is up. Two rules
+//! prevent false or excessive alarms. A new outage is held back briefly while the evidence is
+//! [in doubt](super::doubt). And once a target is flapping, only one more outage is announced; the
+//! target then counts as down until it is stable again.
+
+use std::time::Duration;
+
+use super::doubt::Evidence;
+use super::gaps::Gaps;
+use super::outages::FinishedOutages;
+use super::partial_outage::PartialOutage;
+use crate::manager::board::announced::Announced;
+use crate::manager::board::clock_step::ClockStep;
+use crate::manager::board::rows::Rows;
+use crate::manager::board::saved::FinishedOutage;
+use crate::manager::evaluate::certificate::{latest_warning, next_warning};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::TargetNo;
+use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::silences::{Cause, Muted};
+use crate::model::alert::{Change, Condition, Subject, TimedCondition};
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
+
+/// What has been announced about a target, and the state needed to decide what to announce next.
+#[derive(Debug, Default)]
+pub(in crate::manager::board) struct LiveTarget {
+    pub name: Name,
+    pub announced: Announced,
+    pub certificate: Announced,
+    pub partial_outage: PartialOutage,
+    pub muted: Option<Cause>,
+    /// When the target was last unmuted. Zero means never.
+    pub unmuted_at: Wall,
+    /// When the target became stale or unknown. `None` in any other state, and for a heartbeat that
+    /// is still waiting for its first check-in.
+    pub lost_at: Option<Wall>,
+    /// When the target's state last became known. Zero means never.
+    pub visible_at: Wall,
+    /// When the announcement of the current outage was first delayed to wait for more evidence.
+    held_since: Option<Wall>,
+    pub(super) outages: FinishedOutages,
+    pub(super) gaps: Gaps,
+    /// Whether the target is still awaiting its first evaluation since the fleet was loaded.
+    ///
+    /// Past outages found in that evaluation trigger no notification, because they may be spurious.
+    /// For example, once an agent is removed, its successful results no longer count, so the target
+    /// can appear to have been down.
+    pub(super) is_new: bool,
+    /// The time of the target's entry in the queue of timers.
+    pub(super) timer_at: Option<Wall>,
+}
+
+/// The inputs of an evaluation round.
+#[derive(Clone, Copy)]
+pub(in crate::manager::board) struct Round<'a> {
+    pub evidence: Evidence<'a>,
+    pub muted: &'a Muted<'a>,
+    pub now: Wall,
+}
+
+/// The outcome of evaluating a target.
+#[derive(Debug, Default)]
+pub(in crate::manager::board) struct Evaluation {
+    /// The changes to announce, in order.
+    pub changes: Vec<Change>,
+    pub has_new_gaps: bool,
+    /// Whether the target must be evaluated in the next round too, because it is in a state that
+    /// can end without new input.
+    pub(super) is_unsettled: bool,
+    /// When the certificate crosses an expiry threshold, or the agents will have disagreed for long
+    /// enough to count as a partial outage.
+    pub(super) timer_at: Option<Wall>,
+}
+
+impl LiveTarget {
+    pub(super) fn new(name: Name, previous: Option<LiveTarget>) -> LiveTarget {
+        LiveTarget { name, is_new: true, ..previous.unwrap_or_default() }
+    }
+
+    /// Compares the target's timeline with what has been announced. `last_outage_no` is advanced
+    /// for each finished outage that receivers are to be notified of.
+    pub(super) fn evaluate(
+        &mut self,
+        target: TargetNo,
+        round: Round<'_>,
+        last_outage_no: &mut u64,
+    ) -> Evaluation {
+        let Round { evidence, muted, now } = round;
+        let rows = evidence.rows;
+        let timeline = rows.timelines().target(target);
+        let mut changes = Vec::new();
+
+        self.update_visibility(rows, target, now);
+        let excluded = |span| muted.excluded(rows.name_and_group(target), span);
+        let has_new_gaps = self.gaps.update(timeline, rows.replayed_from(), excluded, now);
+
+        let outages = timeline.outages();
+        self.correct_last_recovery(&outages);
+        let (certain, pending): (Vec<Span>, Vec<Span>) = outages
+            .into_iter()
+            .filter(|outage| outage.until < Wall(u64::MAX) && !self.outages.contains(outage))
+            .partition(|outage| self.is_certain(target, outage, round));
+        for outage in certain {
+            changes.extend(self.record_outage(target, outage, round, last_outage_no));
+        }
+        self.is_new = false;
+        changes.extend(self.announce_previous_recovery(timeline, now));
+
+        let condition = self.condition(timeline, now);
+        let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
+            && !self.announced.is(Condition::Down);
+        let held_since = self.held_since.take().unwrap_or(now).min(now);
+        if is_new_outage && evidence.is_in_doubt(target, now.since(held_since), now) {
+            self.held_since = Some(held_since);
+        } else {
+            changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
+        }
+
+        let certificate = self.certificate_condition(rows, target, now);
+        changes
+            .extend(self.certificate.update(Subject::Certificate(self.name.clone()), certificate));
+        let (partial_outage, partial_outage_at) = self.partial_outage.evaluate(rows, target, now);
+        changes.extend(
+            self.partial_outage
+                .announced
+                .update(Subject::Locations(self.name.clone()), partial_outage),
+        );
+
+        let warning_days = rows.rules(target).cert_days;
+        let warning_at =
+            rows.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
+        Evaluation {
+            changes,
+            has_new_gaps,
+            is_unsettled: !pending.is_empty()
+                || self.held_since.is_some()
+                || timeline.flapping(now).is_some(),
+            timer_at: warning_at.into_iter().chain(partial_outage_at).min(),
+        }
+    }
+
+    /// Returns the announced problems of the target and its certificate, and its partial outage.
+    pub(super) fn problems(&self) -> impl Iterator<Item = TimedCondition> {
+        [self.announced, self.certificate, self.partial_outage.announced]
+            .into_iter()
+            .filter_map(Announced::problem)
+    }
+
+    /// Restores one of the [`LiveTarget::problems`] after a restart.
+    pub(super) fn restore_problem(&mut self, problem: TimedCondition) {
+        let announced = match problem.condition {
+            Condition::Certificate => &mut self.certificate,
+            Condition::Partly => &mut self.partial_outage.announced,
+            _ => &mut self.announced,
+        };
+        *announced = Announced(Some(problem));
+    }
+
+    /// Returns the most recent finished outages, in the order in which the manager learned of them.
+    pub fn finished_outages(&self) -> &[FinishedOutage] {
+        self.outages.all()
+    }
+
+    /// Returns how many milliseconds of `span` don't count as downtime.
+    pub fn uncounted_ms(&self, span: Span) -> u64 {
+        self.gaps.uncounted_ms(span)
+    }
+
+    pub fn outage_change(&self, outage: &FinishedOutage) -> Change {
+        Change::outage(self.name.clone(), outage.from, outage.until)
+    }
+
+    pub(super) fn set_muted(&mut self, cause: Option<Cause>, now: Wall) {
+        if self.muted.is_some() && cause.is_none() {
+            self.unmuted_at = now;
+        }
+        self.muted = cause;
+    }
+
+    pub(super) fn shift_times(&mut self, step: ClockStep) {
+        step.shift(self.announced.0.as_mut().map(|timed| &mut timed.since));
+        step.shift(&mut self.held_since);
+        step.shift(&mut self.lost_at);
+        step.shift(&mut self.partial_outage.differs_since);
+        step.shift([&mut self.visible_at, &mut self.unmuted_at]);
+        self.outages.shift_times(step);
+        self.gaps.shift_times(step);
+    }
+
+    /// Records when the target's state becomes stale or unknown, and when it becomes known again.
+    fn update_visibility(&mut self, rows: &Rows, target: TargetNo, now: Wall) {
+        let state = rows.timelines().target(target).state();
+        if matches!(state, State::Stale | State::Unknown) && !rows.is_waiting(target) {
+            self.lost_at.get_or_insert(now);
+        } else if self.lost_at.take().is_some() || self.visible_at == Wall(0) {
+            self.visible_at = now;
+        }
+    }
+
+    /// Returns the current condition of a target.
+    ///
+    /// Returns `None` if the target's state is unknown. Also returns `None` if the target is up but
+    /// still flapping after an announced outage, because that outage is treated as ongoing.
+    fn condition(&self, timeline: &Timeline, now: Wall) -> Option<TimedCondition> {
+        timeline.state().is_responding()?;
+        let (state, since) = timeline.latest()?;
+        let down_since = self.announced.since(Condition::Down);
+        Some(match (state, timeline.flapping(now)) {
+            (State::Down, _) => Condition::Down.since(since),
+            (_, Some(_)) if down_since.is_some_and(|at| timeline.flapped_before(at)) => {
+                return None;
+            }
+            (_, Some(since)) => Condition::Flapping.since(since),
+            (State::Slow, None) => Condition::Slow.since(since),
+            (_, None) => Condition::Fine.since(since),
+        })
+    }
+
+    /// Returns the condition of a target's certificate (fine, expiring or invalid), or `None` if the
+    /// target has no certificate.
+    fn certificate_condition(
+        &self,
+        rows: &Rows,
+        target: TargetNo,
+        now: Wall,
+    ) -> Option<TimedCondition> {
+        let certificate = rows.certificate(target)?;
+        let warning_days = rows.rules(target).cert_days;
+        if let Some(since) = latest_warning(certificate, warning_days, now) {
+            return Some(Condition::Certificate.since(since));
+        }
+        // Report no problem if the certificate is valid, or if the user has disabled certificate
+        // warnings by setting `cert_days` to 0.
+        if certificate.flaw.is_none() || warning_days == Some(0) {
+            return Some(Condition::Fine.since(now));
+        }
+        let since = self.certificate.problem().map_or(now, |problem| problem.since);
+        Some(Condition::Certificate.since(since))
+    }
+
+    fn correct_last_recovery(&mut self, outages: &[Span]) {
+        let Some((recorded, actual)) = self.outages.correct_last_recovery(outages) else { return };
+        if let Some(announced) = &mut self.announced.0 {
+            if announced.condition != Condition::Down && announced.since == recorded {
+                announced.since = actual;
+            }
+        }
+    }
+
+    /// Returns whether a finished outage can be recorded without waiting for more probe results.
+    /// This is the case if any of the following is true:
+    ///
+    /// - Results that arrive later can't change the outage.
+    /// - The outage was already announced.
+    /// - The outage triggers no notification.
+    fn is_certain(&self, target: TargetNo, outage: &Span, round: Round<'_>) -> bool {
+        let timeline = round.evidence.rows.timelines().target(target);
+        // If the outage starts at the very beginning of the timeline, treat its start time as
+        // unknown, because it may have begun earlier.
+        let has_beginning = timeline.changes[0].0 < outage.from;
+        let down_since = self.announced.since(Condition::Down);
+        (has_beginning && !round.evidence.has_backlog(target, round.now))
+            || down_since.is_some_and(|announced| announced < outage.until)
+            || self.is_suppressed(timeline, outage)
+    }
+
+    /// Returns whether notifications about `outage` should be suppressed. That is the case if the
+    /// target was flapping just before the outage, or if the target is being evaluated for the
+    /// first time since the fleet was loaded ([`LiveTarget::is_new`]).
+    fn is_suppressed(&self, timeline: &Timeline, outage: &Span) -> bool {
+        self.is_new || timeline.flapped_before(outage.from)
+    }
+
+    /// Records a finished outage, and returns a change for it if it was never announced. A muted or
+    /// suppressed outage gets the sequence number 0, so that no receiver is notified of it.
+    fn record_outage(
+        &mut self,
+        target: TargetNo,
+        outage: Span,
+        round: Round<'_>,
+        last_outage_no: &mut u64,
+    ) -> Option<Change> {
+        let Span { from, until } = outage;
+        let rows = round.evidence.rows;
+        // Use the target's mute state at the end of the outage, because that is when the
+        // notification would have been sent.
+        let last_moment = until.before(Duration::from_millis(1));
+        let is_muted = round.muted.cause(rows.name_and_group(target), last_moment).is_some();
+        if is_muted || self.is_suppressed(rows.timelines().target(target), &outage) {
+            self.outages.push(FinishedOutage { no: 0, from, until });
+            return None;
+        }
+
+        *last_outage_no += 1;
+        let finished = FinishedOutage { no: *last_outage_no, from, until };
+        self.outages.push(finished);
+        let was_announced =
+            self.announced.since(Condition::Down).is_some_and(|since| since < until);
+        if was_announced { None } else { Some(self.outage_change(&finished)) }
+    }
+
+    /// If the target has recovered from its last announced outage and has already gone down again,
+    /// returns that recovery.
+    fn announce_previous_recovery(&mut self, timeline: &Timeline, now: Wall) -> Option<Change> {
+        if timeline.state() != State::Down || timeline.flapping(now).is_some() {
+            return None;
+        }
+        let (_, current_start) = timeline.latest()?;
+        let announced_start = self.announced.since(Condition::Down)?;
+        let mut outages = self.outages.all().iter();
+        let outage = outages
+            .rfind(|outage| announced_start < outage.until && outage.until <= current_start)?;
+        self.announced = Announced(Some(Condition::Fine.since(outage.until)));
+        Some(self.outage_change(outage))
+    }
+}

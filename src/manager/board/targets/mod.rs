@@ -1,0 +1,275 @@
+//! What has been announced about each target, and which targets must be evaluated next.
+
+mod doubt;
+mod gaps;
+mod live_target;
+mod outages;
+mod partial_outage;
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::ops::Index;
+
+use super::clock_step::ClockStep;
+use super::rows::Rows;
+use super::saved::{FinishedOutage, SavedAnnouncements, TargetState};
+use crate::manager::evaluate::fleet_timelines::take_due;
+use crate::manager::evaluate::layout::{IndexRange, TargetNo};
+use crate::manager::silences::Muted;
+use crate::model::alert::TimedCondition;
+use crate::model::config::FORGOTTEN;
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
+
+pub(super) use doubt::Evidence;
+use live_target::Evaluation;
+pub(super) use live_target::{LiveTarget, Round};
+pub use partial_outage::PARTIAL_OUTAGE_DELAY;
+pub(super) use partial_outage::describe_partial_outage;
+
+/// Maximum number of finished outages kept in total for targets that have left the fleet.
+const REMOVED_OUTAGES_MAX: usize = 1_000;
+
+/// The targets that at least one agent probes.
+#[derive(Debug, Default)]
+pub(super) struct Targets {
+    /// Sorted by name, like the targets of the layout.
+    targets: Vec<LiveTarget>,
+    /// Finished outages of removed targets, kept so that they are not announced again if the target
+    /// is added back.
+    removed_outages: VecDeque<(Name, FinishedOutage)>,
+    last_outage_no: u64,
+    /// The targets to evaluate in the next round, even if their timelines don't change.
+    unsettled: BTreeSet<TargetNo>,
+    timers: BTreeSet<(Wall, TargetNo)>,
+    failing: BTreeSet<TargetNo>,
+    lost: BTreeSet<TargetNo>,
+}
+
+impl Index<TargetNo> for Targets {
+    type Output = LiveTarget;
+
+    fn index(&self, target: TargetNo) -> &LiveTarget {
+        &self.targets[target]
+    }
+}
+
+impl Targets {
+    /// Creates an empty list whose next finished outage is numbered after `last_outage_no`.
+    pub fn after_outage(last_outage_no: u64) -> Targets {
+        Targets { last_outage_no, ..Targets::default() }
+    }
+
+    /// Rebuilds the list for the targets of `rows`, keeping the state of those that remain. `rename`
+    /// gives each target's name in the new fleet.
+    pub fn set_fleet(&mut self, rows: &Rows, rename: impl Fn(&Name) -> Name) {
+        let mut old: HashMap<Name, LiveTarget> =
+            self.targets.drain(..).map(|target| (rename(&target.name), target)).collect();
+        for target in TargetNo::all(&rows.layout().targets) {
+            let name = &rows.target_config(target).name;
+            self.targets.push(LiveTarget::new(name.clone(), old.remove(name)));
+        }
+
+        for (name, outage) in std::mem::take(&mut self.removed_outages) {
+            self.restore_outage(rows, rename(&name), outage);
+        }
+        for (name, removed) in old {
+            for outage in removed.finished_outages() {
+                self.restore_outage(rows, name.clone(), *outage);
+            }
+        }
+        self.mark_all_dirty();
+    }
+
+    /// Restores what had been announced before the manager restarted. `rename` gives the current
+    /// name of each saved target.
+    pub fn restore(
+        &mut self,
+        rows: &Rows,
+        saved: &SavedAnnouncements,
+        rename: impl Fn(&Name) -> Name,
+    ) {
+        // The saved state lists the outages that were already recorded, so any other outage was
+        // missed during the restart and still needs a notification.
+        for target in &mut self.targets {
+            target.is_new = false;
+        }
+        for TargetState { target, condition, since } in &saved.targets {
+            if let Some(target) = rows.layout().target_index(&rename(target)) {
+                self.targets[target].restore_problem(condition.since(*since));
+            }
+        }
+        for (name, (from, until)) in saved.gaps.iter().flatten() {
+            if let Some(target) = rows.layout().target_index(&rename(name)) {
+                self.targets[target].gaps.restore(Span { from: *from, until: *until });
+            }
+        }
+        for (name, outage) in &saved.outages {
+            self.restore_outage(rows, rename(name), *outage);
+        }
+    }
+
+    /// Gives a finished outage back to its target, or keeps it in case the target returns.
+    fn restore_outage(&mut self, rows: &Rows, name: Name, outage: FinishedOutage) {
+        if let Some(target) = rows.layout().target_index(&name) {
+            self.targets[target].outages.push(outage);
+        } else if name.as_str() != FORGOTTEN {
+            if self.removed_outages.len() == REMOVED_OUTAGES_MAX {
+                self.removed_outages.pop_front();
+            }
+            self.removed_outages.push_back((name, outage));
+        }
+    }
+
+    /// Adds the targets' state to `saved`.
+    pub fn save(&self, saved: &mut SavedAnnouncements) {
+        saved.ended = self.last_outage_no;
+        saved.outages.extend(self.removed_outages.iter().cloned());
+        for target in &self.targets {
+            let name = &target.name;
+            for TimedCondition { condition, since } in target.problems() {
+                saved.targets.push(TargetState { target: name.clone(), condition, since });
+            }
+            for gap in target.gaps.spans() {
+                saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
+            }
+            saved
+                .outages
+                .extend(target.finished_outages().iter().map(|outage| (name.clone(), *outage)));
+        }
+    }
+
+    /// Removes and returns the targets that must be evaluated at `now` even without new input.
+    pub fn take_due(&mut self, now: Wall) -> BTreeSet<TargetNo> {
+        let mut due = std::mem::take(&mut self.unsettled);
+        due.extend(take_due(&mut self.timers, now));
+        due
+    }
+
+    /// Returns the time until which no target needs to be evaluated without new input, or `None` if
+    /// one does now.
+    pub fn idle_until(&self) -> Option<Wall> {
+        if !self.unsettled.is_empty() {
+            return None;
+        }
+        Some(self.timers.first().map_or(Wall::LAST, |(at, _)| *at))
+    }
+
+    /// Evaluates a target, and schedules its next evaluation.
+    pub fn evaluate(&mut self, index: TargetNo, round: Round<'_>) -> Evaluation {
+        let target = &mut self.targets[index];
+        let evaluation = target.evaluate(index, round, &mut self.last_outage_no);
+        set_member(&mut self.failing, index, target.problems().next().is_some());
+        set_member(&mut self.lost, index, target.lost_at.is_some());
+        set_member(&mut self.unsettled, index, evaluation.is_unsettled);
+        if let Some(previous) = std::mem::replace(&mut target.timer_at, evaluation.timer_at) {
+            self.timers.remove(&(previous, index));
+        }
+        if let Some(next) = evaluation.timer_at {
+            self.timers.insert((next, index));
+        }
+        evaluation
+    }
+
+    pub fn update_mutes(&mut self, rows: &Rows, muted: &Muted<'_>, now: Wall) {
+        for target in self.all() {
+            self.targets[target].set_muted(muted.cause(rows.name_and_group(target), now), now);
+        }
+    }
+
+    pub fn shift_times(&mut self, step: ClockStep) {
+        for target in &mut self.targets {
+            target.shift_times(step);
+        }
+        self.mark_all_dirty();
+    }
+
+    pub fn mark_all_dirty(&mut self) {
+        self.unsettled = self.all().collect();
+        self.timers.clear();
+        self.failing.clear();
+        self.lost.clear();
+    }
+
+    pub fn all(&self) -> IndexRange<TargetNo> {
+        TargetNo::all(&self.targets)
+    }
+
+    /// Returns the targets that have an announced problem, including certificate problems and
+    /// partial outages.
+    pub fn failing(&self) -> &BTreeSet<TargetNo> {
+        &self.failing
+    }
+
+    /// Returns the targets whose state is stale or unknown.
+    pub fn lost(&self) -> &BTreeSet<TargetNo> {
+        &self.lost
+    }
+
+    /// Returns the sequence number that was last assigned to a finished outage.
+    pub fn last_outage_no(&self) -> u64 {
+        self.last_outage_no
+    }
+}
+
+fn set_member(set: &mut BTreeSet<TargetNo>, target: TargetNo, is_member: bool) {
+    if is_member {
+        set.insert(target);
+    } else {
+        set.remove(&target);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{agents_of, at, fleet, rows_of};
+    use crate::model::alert::{Change, Condition};
+
+    /// Evaluates the target `web` after its only agent has delivered `results`.
+    fn evaluate(
+        targets: &mut Targets,
+        results: &str,
+        saved: Option<&SavedAnnouncements>,
+    ) -> Vec<Change> {
+        let fleet = fleet(&["a"], &["web"], "1");
+        let rows = rows_of(&fleet, &[("a", "web", results)]);
+        targets.set_fleet(&rows, Name::clone);
+        if let Some(saved) = saved {
+            targets.restore(&rows, saved, Name::clone);
+        }
+        let evidence = Evidence { rows: &rows, agents: &agents_of(&fleet) };
+        let now = at(10 * results.len() as u64);
+        targets.evaluate(TargetNo(0), Round { evidence, muted: &Muted::never(), now }).changes
+    }
+
+    #[test]
+    fn a_restart_repeats_no_announcement_and_misses_no_outage() {
+        let mut before = Targets::default();
+        let changes = evaluate(&mut before, "++xxx", None);
+        assert_eq!(
+            changes.iter().map(|change| change.is).collect::<Vec<_>>(),
+            [Condition::Down.since(at(20))]
+        );
+        let mut saved = SavedAnnouncements::default();
+        before.save(&mut saved);
+
+        let mut after = Targets::default();
+        assert_eq!(evaluate(&mut after, "++xxxx", Some(&saved)), []);
+        assert_eq!(after.failing(), &BTreeSet::from([TargetNo(0)]));
+
+        let mut after = Targets::default();
+        let changes = evaluate(&mut after, "++xxx++", Some(&SavedAnnouncements::default()));
+        assert!(matches!(&changes[..], [outage] if outage.is_past()), "{changes:?}");
+        assert_eq!(after.last_outage_no(), 1);
+    }
+
+    #[test]
+    fn past_outages_that_an_edit_reveals_are_not_announced() {
+        let mut targets = Targets::default();
+        assert_eq!(evaluate(&mut targets, "++xxx++", None), []);
+        assert_eq!(
+            targets[TargetNo(0)].finished_outages(),
+            [FinishedOutage { no: 0, from: at(20), until: at(50) }]
+        );
+    }
+}

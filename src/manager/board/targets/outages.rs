@@ -1,0 +1,95 @@
+//! The recent finished outages of one target.
+//!
+//! Each outage is recorded once, so that an alert receiver can be notified of those that it missed.
+
+use crate::manager::board::clock_step::ClockStep;
+use crate::manager::board::saved::FinishedOutage;
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+
+/// Maximum number of finished outages kept per target.
+const OUTAGES_MAX: usize = 64;
+
+/// The most recent finished outages, in the order in which the manager learned of them.
+#[derive(Debug, Default)]
+pub(super) struct FinishedOutages(Vec<FinishedOutage>);
+
+impl FinishedOutages {
+    pub fn all(&self) -> &[FinishedOutage] {
+        &self.0
+    }
+
+    pub fn push(&mut self, outage: FinishedOutage) {
+        self.0.drain(..(self.0.len() + 1).saturating_sub(OUTAGES_MAX));
+        self.0.push(outage);
+    }
+
+    /// Returns whether `outage` overlaps one that is already recorded.
+    ///
+    /// If the list is full, this also returns `true` for an outage that is older than all of its
+    /// entries, because the outage may have been dropped from the list.
+    pub fn contains(&self, outage: &Span) -> bool {
+        let is_full = self.0.len() == OUTAGES_MAX;
+        (is_full && outage.until <= self.0[0].until)
+            || self.0.iter().any(|known| known.from <= outage.until && outage.from <= known.until)
+    }
+
+    /// Moves the end of the latest outage forward if the target's current `outages` show that it
+    /// recovered earlier. Returns the old and the new end.
+    ///
+    /// This can happen because the first agent to confirm a recovery is not always the first one
+    /// that saw it, for example when probes were backing off. With the correction, a notification
+    /// that is still delayed by `group_wait` states the same outage duration as the uptime report.
+    pub fn correct_last_recovery(&mut self, outages: &[Span]) -> Option<(Wall, Wall)> {
+        let recorded = self.0.last_mut()?;
+        let outage = outages.iter().find(|outage| outage.contains(recorded.from))?;
+        let has_later_outage =
+            outages.iter().any(|other| other.from > outage.from && other.from < recorded.until);
+        if outage.until >= recorded.until || has_later_outage {
+            return None;
+        }
+        Some((std::mem::replace(&mut recorded.until, outage.until), outage.until))
+    }
+
+    /// Shifts the outages along with the timelines. If they no longer matched, they would be
+    /// mistaken for new outages and announced again.
+    pub fn shift_times(&mut self, step: ClockStep) {
+        step.shift(self.0.iter_mut().flat_map(|outage| [&mut outage.from, &mut outage.until]));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn span(from: u64, until: u64) -> Span {
+        Span { from: Wall(from), until: Wall(until) }
+    }
+
+    fn recorded(count: u64) -> FinishedOutages {
+        let mut outages = FinishedOutages::default();
+        for no in 1..=count {
+            outages.push(FinishedOutage { no, from: Wall(no * 100), until: Wall(no * 100 + 50) });
+        }
+        outages
+    }
+
+    #[test]
+    fn an_outage_that_may_have_been_dropped_counts_as_recorded() {
+        assert!(recorded(2).contains(&span(140, 170)));
+        assert!(!recorded(2).contains(&span(10, 20)));
+        assert!(recorded(OUTAGES_MAX as u64 + 1).contains(&span(10, 20)));
+        assert!(!recorded(OUTAGES_MAX as u64 + 1).contains(&span(260, 270)));
+    }
+
+    #[test]
+    fn a_recovery_moves_only_to_an_earlier_time() {
+        for (outages, expected) in [
+            (vec![span(100, 130)], Some((Wall(150), Wall(130)))),
+            (vec![span(100, 160)], None),
+            (vec![span(100, 120), span(130, 150)], None),
+        ] {
+            assert_eq!(recorded(1).correct_last_recovery(&outages), expected, "{outages:?}");
+        }
+    }
+}
