@@ -10,7 +10,7 @@ use crate::base::text::{escape, format_list};
 use crate::model::{DnsCheck, Failure, FailureKind, Mono, Sample, Target};
 use crate::net::dial::{failure_kind_of, is_exhaustion};
 use crate::net::dns::transport::{self, UdpClient};
-use crate::net::dns::{Query, Reply, ResponseCode};
+use crate::net::dns::{Answers, Query, Reply, ResponseCode};
 use crate::sys::clock;
 
 /// The maximum number of unexpected records that a failure lists.
@@ -167,20 +167,30 @@ fn describe(error: &io::Error) -> String {
 /// reply.
 fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -> Option<String> {
     let code = reply.code;
+    let answers = query.parse_answers(message);
     if code != ResponseCode::NOERROR {
-        return Some(code.to_string());
+        // The response code applies to the last name in a chain of aliases (RFC 6604).
+        return Some(match answers.and_then(|answers| answers.alias_for) {
+            Some(name) => format!("an alias for {name}: {code}"),
+            None => code.to_string(),
+        });
     }
-    let Some(records) = query.parse_answers(message) else {
+    let Some(Answers { records, alias_for }) = answers else {
         return Some(format!("{code}, but the reply is malformed"));
     };
     if records.iter().any(|record| check.accepts(record)) {
         return None;
     }
-    Some(match &check.answer {
-        Some(expected) if !records.is_empty() => {
+    let record_type = check.record_type;
+    Some(match (&check.answer, alias_for) {
+        (Some(expected), _) if !records.is_empty() => {
             let actual = format_list(&records, LISTED_RECORDS_MAX);
             format!("{code}, but the answer is {}, not {}", escape(&actual), escape(expected))
         }
-        _ => format!("{code}, but no {} record", check.record_type),
+        // An authoritative server doesn't follow an alias out of its own zones.
+        (_, Some(name)) => format!(
+            "an alias for {name}, with no {record_type} record; use ?type=CNAME to check the alias"
+        ),
+        _ => format!("{code}, but no {record_type} record"),
     })
 }

@@ -145,6 +145,11 @@ case $* in
 *127.0.0.1) echo "64 bytes from 127.0.0.1: seq=0 ttl=64 time=0.250 ms" ;;
 *127.0.0.2) echo "1 packets transmitted, 0 packets received, 100% packet loss" && exit 1 ;;
 *127.0.0.3) echo "ping: permission denied (are you root?)" >&2 && exit 1 ;;
+-i*127.0.0.5) echo "64 bytes from 127.0.0.5: icmp_seq=1 ttl=64 time=0.5 ms" && exec /bin/sleep 600 ;;
+*127.0.0.5) printf 'From 127.0.0.1 icmp_seq=1 Redirect Host\n1 packets transmitted, 0 received' ;;
+-n*127.0.0.6) echo "ping: Unknown option 'n'" >&2 && exit 1 ;;
+*127.0.0.6) echo "64 bytes from 127.0.0.6: icmp_seq=1 ttl=64 time=2 ms" ;;
+--version) echo "toybox 0.8.9" ;;
 *) exec /bin/sleep 600 ;;
 esac
 "#;
@@ -154,6 +159,8 @@ esac
     let http = http_of(&mut agent);
 
     probe(http, "ping://localhost").has(UP).has("\nprobe_duration_seconds 0.00025\n");
+    probe(http, "ping://127.0.0.5").has(UP).has("\nprobe_duration_seconds 0.0005\n");
+    probe(http, "ping://127.0.0.6").has(UP);
     probe(http, "ping://127.0.0.2").has(&reason("timeout"));
     probe(http, "ping://127.0.0.3").has(&reason("local"));
     probe(http, "ping://127.0.0.4&module=quick").has(&reason("timeout"));

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks ping targets with iputils and BusyBox, and DNS targets with dnsmasq
-# Needs: root namespaces iproute2 nftables iputils-ping busybox dnsmasq-base
+# Checks ping targets with iputils, BusyBox, inetutils and toybox, and DNS targets with dnsmasq
+# Needs: root namespaces iproute2 nftables iputils-ping dnsmasq-base python3
 # For: src/net/ping src/net/dns src/probe/ping.rs src/probe/dns.rs src/probe/datagram.rs
 # The optional argument is the directory of the programs.
 set -eu
@@ -8,7 +8,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 release=${1:-$(make -s programs)}
 near=tcpmon-near-$$ far=tcpmon-far-$$
-tools="ip nft ping busybox dnsmasq setpriv"
+tools="ip nft ping apt-get dpkg dnsmasq setpriv sysctl python3"
 scenario=kinds
 . tests/netns-common.sh
 
@@ -17,16 +17,38 @@ two_spaces "$near" 10.97.0.1 "$far" 10.97.0.2
 ip -n "$near" addr add fd97::1/64 dev cable nodad
 ip -n "$far" addr add fd97::2/64 dev cable nodad
 ip -n "$far" addr add 10.97.0.3/24 dev cable
-ip -n "$far" addr add 10.97.0.4/24 dev cable
+for host in 4 5 6; do ip -n "$far" addr add 10.97.0.$host/24 dev cable; done
+# The far host answers pings to the broadcast address from its own address.
+ip netns exec "$far" sysctl -q net.ipv4.icmp_echo_ignore_broadcasts=0
+ip -n "$far" addr add 10.96.0.1/24 dev cable
+ip -n "$near" route add 10.96.0.0/24 via 10.97.0.2
 ip netns exec "$far" nft -f - <<'RULES'
 table inet kinds {
     chain in {
         type filter hook input priority 0; policy accept;
-        ip daddr 10.97.0.3 drop
+        ip daddr { 10.97.0.3, 10.97.0.5, 10.97.0.6 } drop
         ip daddr 10.97.0.4 icmp type echo-request numgen inc mod 4 == 0 drop
     }
 }
 RULES
+# Requests to 10.97.0.5 and 10.97.0.6 get an ICMP redirect, and the former answers 20 ms later. This is a script, because Linux
+# sends only a few redirects to a host that ignores them, whereas other routers keep sending them.
+ip netns exec "$near" sysctl -q net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.cable.accept_redirects=0
+start "$far" detour python3 -c '
+import socket, struct, threading
+def send(source, destination, kind, rest):
+    total = sum(struct.unpack(f"!{len(rest) // 2 + 1}H", kind + rest))
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP) as icmp:
+        icmp.bind((source, 0))
+        icmp.sendto(kind + struct.pack("!H", 0xffff - total % 0xffff) + rest, (destination, 0))
+cable = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x800))
+while packet := cable.recv(2000):
+    sender, host = socket.inet_ntoa(packet[12:16]), socket.inet_ntoa(packet[16:20])
+    if host in ("10.97.0.5", "10.97.0.6") and packet[9] == socket.IPPROTO_ICMP and packet[20] == 8:
+        send("10.97.0.2", sender, bytes([5, 1]), socket.inet_aton("10.97.0.4") + packet)
+        if host == "10.97.0.5":
+            threading.Timer(0.02, send, (host, sender, bytes(2), packet[24:])).start()
+'
 
 # serve NAME [COMMAND...]: starts a manager for $dir/fleet.json, optionally through a command such as env.
 serve() {
@@ -45,23 +67,37 @@ expect() {
     wait_for 10 "$label: $1 to be $2 ${3-}" is "$@"
     check "$label: $1" "$2" "$2" true
 }
-has_replies() { [ "$(cat "$data"/history/*/*.jsonl | grep -c '"target":"lossy","ok":true')" -ge 20 ]; }
+has_replies() { [ "$(cat "$data"/history/*/*.jsonl | grep -c "\"target\":\"$1\",\"ok\":true")" -ge "$2" ]; }
 zombies() { cat /proc/[0-9]*/stat 2>/dev/null | awk -v parent="$served" '$3 == "Z" && $4 == parent { print $1 }'; }
 
 cat >"$dir/fleet.json" <<'END'
 { "defaults": { "interval": "2s", "timeout": "1800ms" },
   "targets": [ "four ping://10.97.0.2", "six ping://[fd97::2]", "named ping://localhost", "dead ping://10.97.0.3",
-               "unrouted ping://10.98.0.1", { "name": "lossy", "address": "ping://10.97.0.4", "interval": "1s", "timeout": "900ms" } ] }
+               "unrouted ping://10.98.0.1", "foreign ping://10.96.0.255",
+               "detour ping://10.97.0.5", "dead-detour ping://10.97.0.6",
+               { "name": "lossy", "address": "ping://10.97.0.4", "interval": "1s", "timeout": "900ms" } ] }
 END
-mkdir "$dir/iputils.bin" "$dir/busybox.bin"
+# The other implementations are only unpacked, because inetutils-ping would replace the system's ping.
+(cd "$dir" && apt-get -qq download busybox inetutils-ping toybox 2>download.log) || die "cannot download the packages"
+for package in "$dir"/*.deb; do dpkg -x "$package" "$dir/unpacked"; done
+chmod -R u-s "$dir/unpacked"
+unpacked() { find "$dir/unpacked" -path "*/bin/$1"; }
+mkdir "$dir/iputils.bin" "$dir/busybox.bin" "$dir/inetutils.bin" "$dir/toybox.bin"
 ln -s "$(command -v ping)" "$dir/iputils.bin/ping"
-ln -s "$(command -v busybox)" "$dir/busybox.bin/ping"
-for variant in iputils busybox; do
+ln -s "$(unpacked busybox)" "$dir/busybox.bin/ping"
+ln -s "$(unpacked ping)" "$(unpacked ping6)" "$dir/inetutils.bin"
+ln -s "$(unpacked toybox)" "$dir/toybox.bin/ping"
+ping_groups() { ip netns exec "$near" sysctl -q net.ipv4.ping_group_range="$1"; }
+
+for variant in iputils busybox inetutils toybox; do
+    # toybox has no raw sockets.
+    if [ $variant = toybox ]; then ping_groups "0 0"; fi
     serve "$variant" env PATH="$dir/$variant.bin:$PATH"
     for target in four six named; do expect $target up; done
     expect dead down "no reply within"
     expect unrouted down "network is unreachable"
-    wait_for 40 "20 replies from the lossy host" has_replies
+    expect foreign down "the reply came from another address, 10.96.0.1"
+    wait_for 40 "20 replies from the lossy host" has_replies lossy 20
     loss=$(value lossy loss)
     check "$variant: loss of every fourth echo" "$loss" "0.15 to 0.4" awk "BEGIN { exit !($loss >= 0.15 && $loss <= 0.4) }"
     # A process is a zombie for a moment after it has exited, so only those that stay count.
@@ -71,9 +107,24 @@ for variant in iputils busybox; do
     check "$variant: zombies" "$left" 0 [ "$left" = 0 ]
     stop
 
-    # A new network namespace lets no group use ping sockets, so ping needs the capability.
+    # If no group may use ping sockets, ping needs the capability.
+    ping_groups "1 0"
     serve "$variant-forbidden" env PATH="$dir/$variant.bin:$PATH" setpriv --bounding-set -net_raw
-    for target in four dead; do expect $target unknown CAP_NET_RAW; done
+    for target in four dead; do expect $target unknown ping_group_range; done
+    stop
+done
+
+# Without privileges iputils exits after a redirect, and with them inetutils does.
+ping_groups "0 0"
+for variant in iputils inetutils; do
+    capability=-net_raw
+    if [ $variant = inetutils ]; then capability=+net_raw; fi
+    serve "$variant-redirects" env PATH="$dir/$variant.bin:$PATH" setpriv --bounding-set $capability
+    expect detour up
+    expect dead-detour down "no reply within"
+    wait_for 20 "5 replies after redirects" has_replies detour 5
+    loss=$(value detour loss)
+    check "$variant: loss after redirects" "$loss" 0 awk "BEGIN { exit !($loss == 0) }"
     stop
 done
 
@@ -82,7 +133,7 @@ part=$(printf '%0200d' 7)
 start "$far" dnsmasq dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts \
     --auth-server=ns.example.org,cable --auth-zone=example.org --auth-soa=7,admin.example.org \
     --host-record=web.example.org,192.0.2.7,2001:db8::7 --host-record=old.example.org,192.0.2.8 \
-    --cname=www.example.org,web.example.org --mx-host=example.org,mx.example.org,10 \
+    --cname=www.example.org,web.example.org --cname=shop.example.org,edge.example.net --mx-host=example.org,mx.example.org,10 \
     --txt-record="example.org,v=spf1 -all" --txt-record="long.example.org,$part,$part,$part"
 dnsmasq=$!
 at=dns://10.97.0.2
@@ -100,12 +151,13 @@ cat >"$dir/fleet.json" <<END
     { "name": "soa", "address": "$at/example.org?type=SOA", "answer": "ns.example.org" },
     { "name": "other", "address": "$at/old.example.org", "answer": "192.0.2.7" },
     "empty $at/old.example.org?type=AAAA", "absent $at/absent.example.org", "foreign $at/example.net",
-    "closed $at:54/example.org", "port $at:53" ] }
+    "outside $at/shop.example.org", "closed $at:54/example.org", "port $at:53" ] }
 END
 serve dns
 for target in a aaaa alias cname mx ns txt long soa port; do expect $target up; done
 expect other down "the answer is 192.0.2.8"
 expect empty down "no AAAA record"
+expect outside down "an alias for edge.example.net, with no A record; use ?type=CNAME"
 expect absent down NXDOMAIN
 expect foreign down REFUSED
 expect closed down "nothing listens"

@@ -6,6 +6,7 @@ pub(crate) mod transport;
 use std::fmt;
 
 use crate::model::RecordType;
+pub(crate) use records::Answers;
 use records::Reader;
 
 const HEADER_BYTES: usize = 12;
@@ -118,9 +119,9 @@ impl Query {
         Some(Reply { code, answer_count: read_u16(header, 6), is_truncated })
     }
 
-    /// Returns the data of the records in `message` that answer this query, in zone file format.
-    /// Returns `None` if the answer section is malformed.
-    pub(crate) fn parse_answers(&self, message: &[u8]) -> Option<Vec<String>> {
+    /// Returns the records in `message` that answer this query, or `None` if the answer section is
+    /// malformed.
+    pub(crate) fn parse_answers(&self, message: &[u8]) -> Option<Answers> {
         let reply = self.parse_reply(message)?;
         let mut question = Reader { message: &self.bytes, offset: HEADER_BYTES };
         let name = question.name()?;

@@ -23,9 +23,18 @@ pub(super) struct Record {
     data: String,
 }
 
-/// Returns the data of the records that answer a question for `name`, following any aliases. The
-/// result is empty if the chain of aliases loops or is too long.
-pub(super) fn answers_for(name: &str, record_type: RecordType, records: &[Record]) -> Vec<String> {
+/// What the answer section of a reply says about a question.
+#[derive(Debug, Default)]
+pub(crate) struct Answers {
+    /// The data of the records that answer the question, in zone file format.
+    pub(crate) records: Vec<String>,
+    /// The name at the end of the chain of aliases, if the question's name is an alias.
+    pub(crate) alias_for: Option<String>,
+}
+
+/// Returns the records that answer a question for `name`, following any aliases. The result is
+/// empty if the chain of aliases loops or is too long.
+pub(super) fn answers_for(name: &str, record_type: RecordType, records: &[Record]) -> Answers {
     let mut owner = name;
     for _ in 0..=ALIASES_MAX {
         let mut answers = Vec::new();
@@ -39,10 +48,13 @@ pub(super) fn answers_for(name: &str, record_type: RecordType, records: &[Record
         }
         match alias {
             Some(alias) if answers.is_empty() => owner = alias,
-            _ => return answers,
+            _ => {
+                let alias_for = (owner != name).then(|| owner.to_string());
+                return Answers { records: answers, alias_for };
+            }
         }
     }
-    Vec::new()
+    Answers::default()
 }
 
 /// A position in a message. Each method returns `None` if the message is malformed.

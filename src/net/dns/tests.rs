@@ -79,7 +79,7 @@ fn reply_with(query: &Query, records: &[Vec<u8>]) -> Vec<u8> {
 
 fn answers(record_type: RecordType, records: &[Vec<u8>]) -> Option<Vec<String>> {
     let query = Query::new(1, "www.example.org", record_type).unwrap();
-    query.parse_answers(&reply_with(&query, records))
+    Some(query.parse_answers(&reply_with(&query, records))?.records)
 }
 
 fn samples() -> Vec<(RecordType, Vec<u8>, &'static str)> {

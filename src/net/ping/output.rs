@@ -15,29 +15,22 @@ use crate::base::text::{escape, truncate};
 const MESSAGE_BYTES_MAX: usize = 100;
 
 /// The output of a `ping` process that has exited.
-#[derive(Clone, Copy)]
-pub(super) struct Output<'a> {
-    pub(super) stdout: &'a str,
-    pub(super) stderr: &'a str,
+pub(super) struct Output {
+    pub(super) stdout: String,
+    pub(super) stderr: String,
     /// The exit code, or `None` if the process was killed by a signal.
     pub(super) exit_code: Option<i32>,
 }
 
-/// Parses the output of iputils, BusyBox, macOS and the BSDs in the C locale.
+/// Parses the output of `ping` on Linux, macOS and the BSDs in the C locale.
 ///
 /// Fails with a message for the user if this host could not send the request, or if the output is
 /// not recognized.
-pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<EchoOutcome, String> {
-    let mut icmp_error = None;
-    for line in output.stdout.lines() {
-        let Some((sender, message)) = split_sender(line) else { continue };
-        if let Some((_, time)) = message.split_once("time=") {
-            let round_trip = parse_millis(time).ok_or_else(|| explain_failure(output))?;
-            return Ok(EchoOutcome::Reply(round_trip));
-        }
-        icmp_error = icmp_error.or(parse_icmp_error(sender, message));
-    }
-    if let Some(outcome) = icmp_error {
+pub(super) fn parse_unix(output: &Output, destination: IpAddr) -> Result<EchoOutcome, String> {
+    let outcomes = output.stdout.lines().filter_map(|line| parse_line(line, destination));
+    // The destination's reply takes precedence over what other hosts sent.
+    if let Some(outcome) = outcomes.min_by_key(|outcome| !matches!(outcome, EchoOutcome::Reply(_)))
+    {
         return Ok(outcome);
     }
 
@@ -54,6 +47,30 @@ pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<Ech
     // received, but don't print it.
     let was_late = output.stdout.contains("packets out of wait time");
     if was_sent || was_late { Ok(EchoOutcome::Lost) } else { Err(explain_failure(output)) }
+}
+
+/// Returns the outcome that one line of a Unix `ping` reports, if any.
+pub(super) fn parse_line(line: &str, destination: IpAddr) -> Option<EchoOutcome> {
+    let (sender, message) = split_sender(line)?;
+    match message.split_once("time=") {
+        Some((_, time)) => Some(reply_from(sender, destination, parse_millis(time)?)),
+        None => parse_icmp_error(sender, message),
+    }
+}
+
+/// Returns whether a Unix `ping` has printed an ICMP message of any type.
+pub(super) fn has_icmp_message(stdout: &str) -> bool {
+    stdout.lines().any(|line| split_sender(line).is_some())
+}
+
+/// Interprets an echo reply. A reply from another address, such as a router that answers for a
+/// broadcast address, doesn't show that the destination is alive.
+fn reply_from(sender: IpAddr, destination: IpAddr, round_trip: Duration) -> EchoOutcome {
+    if sender == destination {
+        return EchoOutcome::Reply(round_trip);
+    }
+    let reason = format!("the reply came from another address, {sender}");
+    EchoOutcome::Unreachable { reason, router: None }
 }
 
 /// Splits a line such as `64 bytes from ADDRESS: MESSAGE` or `From ADDRESS MESSAGE`.
@@ -93,18 +110,16 @@ fn reported_by(router: IpAddr, message: &str) -> EchoOutcome {
 /// Returns the cause from a line such as `ping: sendto: Network is unreachable`.
 fn send_error(line: &str) -> Option<&str> {
     let (operation, cause) = line.rsplit_once(": ")?;
-    let is_send = ["connect", "sendto", "sendmsg"].iter().any(|call| operation.ends_with(call));
+    let calls = ["connect", "sendto", "sendmsg", "sending packet"];
+    let is_send = calls.iter().any(|call| operation.ends_with(call));
     if is_send { Some(cause) } else { None }
 }
 
 /// Parses the output of `ping` on Windows, in any language.
 ///
 /// The second line describes the reply, as in `Reply from 10.0.0.7: bytes=32 time<1ms TTL=64`. Only
-/// its addresses, its numbers and the abbreviation `TTL` are the same in all translations.
-pub(super) fn parse_windows(
-    output: Output<'_>,
-    destination: IpAddr,
-) -> Result<EchoOutcome, String> {
+/// its addresses, its numbers and `TTL=` are the same in all translations.
+pub(super) fn parse_windows(output: &Output, destination: IpAddr) -> Result<EchoOutcome, String> {
     // Detect the closing statistics by their `%` sign, because every translation shows the packet
     // loss as a percentage.
     let has_statistics = output.stdout.contains('%');
@@ -119,9 +134,12 @@ pub(super) fn parse_windows(
     let before_ttl = line.split_once("TTL=").map_or(line, |(before, _)| before);
     let round_trip = before_ttl.rsplit_once(['=', '<']).and_then(|(_, time)| parse_millis(time));
     Ok(match round_trip {
-        Some(round_trip) if sender == destination => EchoOutcome::Reply(round_trip),
-        None if line.contains("TTL") => EchoOutcome::TimeExceeded(sender),
-        _ => reported_by(sender, "unreachable"),
+        Some(round_trip) => reply_from(sender, destination, round_trip),
+        // German has "Gültigkeitsdauer" instead of "TTL". The umlaut depends on the code page.
+        None if line.contains("TTL") || line.contains("ltigkeitsdauer") => {
+            EchoOutcome::TimeExceeded(sender)
+        }
+        None => reported_by(sender, "unreachable"),
     })
 }
 
@@ -144,13 +162,21 @@ fn parse_millis(text: &str) -> Option<Duration> {
 
 fn is_permission_error(message: &str) -> bool {
     let message = message.to_lowercase();
-    message.contains("permission denied") || message.contains("not permitted")
+    ["permission denied", "not permitted", "lacking privilege"]
+        .iter()
+        .any(|text| message.contains(text))
 }
 
 /// Returns an error message and a hint for a `ping` that sent no request, or whose output can't be
 /// parsed.
-fn explain_failure(output: Output<'_>) -> String {
-    if is_permission_error(output.stderr) {
+fn explain_failure(output: &Output) -> String {
+    // toybox never uses a raw socket, so no capability helps it.
+    if is_permission_error(&output.stderr) && output.stderr.contains("socket SOCK_DGRAM") {
+        return "ping is not permitted to open an ICMP socket; add this user's group to the sysctl \
+                net.ipv4.ping_group_range"
+            .to_string();
+    }
+    if is_permission_error(&output.stderr) {
         return "ping is not permitted to open an ICMP socket; grant CAP_NET_RAW, or add this \
                 user's group to the sysctl net.ipv4.ping_group_range"
             .to_string();

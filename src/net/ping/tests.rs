@@ -1,13 +1,14 @@
 //! Tests the command lines and the output of each variant of `ping`.
 //!
-//! The output of iputils and BusyBox was recorded. That of the other systems follows their manuals
-//! and source code.
+//! The output of the implementations for Linux was recorded. That of the other systems follows
+//! their manuals and source code.
 
-use super::output::{parse_unix, parse_windows};
+use super::output::{Output, has_icmp_message, parse_unix, parse_windows};
 use super::*;
 
 const V4: &str = "10.0.2.9";
 const V6: &str = "fd00:2::9";
+const FOREIGN: &str = "the reply came from another address, 10.0.1.2";
 const IPUTILS_LOST: &str = "PING 10.0.2.9 (10.0.2.9) 56(84) bytes of data.\n\n\
     --- 10.0.2.9 ping statistics ---\n1 packets transmitted, 0 received, 100% packet loss, time 0ms\n";
 const BSD_LOST: &str = "PING 10.0.2.9 (10.0.2.9): 56 data bytes\n\n\
@@ -30,15 +31,23 @@ fn exceeded(router: &str) -> EchoOutcome {
     EchoOutcome::TimeExceeded(ip(router))
 }
 
+fn output(stdout: &str, stderr: &str) -> Output {
+    Output { stdout: stdout.to_string(), stderr: stderr.to_string(), exit_code: Some(1) }
+}
+
 fn unix(stdout: &str, stderr: &str) -> Result<EchoOutcome, String> {
-    parse_unix(Output { stdout, stderr, exit_code: Some(1) }, ip(V4))
+    parse_unix(&output(stdout, stderr), ip(V4))
 }
 
 #[test]
 fn each_system_gets_its_own_options() {
     for (system, addr, expected) in [
-        ("linux", V4, "ping -n -c 1 -W 2 -t 3"),
-        ("linux", V6, "ping -n -c 1 -W 2 -t 3"),
+        ("iputils", V4, "ping -n -c 1 -W 2 -t 3"),
+        ("iputils", V6, "ping -n -c 1 -W 2 -t 3"),
+        ("busybox", V6, "ping -n -c 1 -W 2 -t 3"),
+        ("toybox", V6, "ping -c 1 -W 2 -t 3"),
+        ("inetutils", V4, "ping -n -c 1 -W 2 --ttl 3"),
+        ("inetutils", V6, "ping6 -n -c 1 --ttl 3"),
         ("android", V4, "ping -n -c 1 -W 2 -t 3"),
         ("macos", V4, "ping -n -c 1 -W 1500 -m 3"),
         ("macos", V6, "ping6 -n -c 1 -h 3 -v"),
@@ -51,7 +60,7 @@ fn each_system_gets_its_own_options() {
     ] {
         let timeout = Duration::from_millis(1500);
         let variant = Variant::of(system, ip(addr));
-        let arguments = variant.arguments(EchoRequest { addr: ip(addr), timeout, ttl: Some(3) });
+        let arguments = variant.arguments(EchoRequest { addr: ip(addr), timeout, ttl: Some(3) }, 0);
         let command = format!("{} {}", variant.program, arguments.join(" "));
         assert_eq!(command, format!("{expected} {addr}"), "{system}");
     }
@@ -60,8 +69,23 @@ fn each_system_gets_its_own_options() {
 #[test]
 fn a_probe_does_not_ask_for_the_icmp_errors_of_other_processes() {
     let request = EchoRequest { addr: ip(V4), timeout: Duration::from_secs(2), ttl: None };
-    let arguments = Variant::of("openbsd", request.addr).arguments(request);
+    let arguments = Variant::of("openbsd", request.addr).arguments(request, 0);
     assert_eq!(arguments, ["-n", "-c", "1", "-w", "2", V4]);
+}
+
+#[test]
+fn a_request_is_repeated_after_a_redirect_without_sending_more() {
+    for line in [
+        "From 10.0.1.2 icmp_seq=1 Redirect Host(New nexthop: 10.0.1.3)",
+        "92 bytes from 10.0.1.2: Redirect Host",
+    ] {
+        assert!(has_icmp_message(&format!("{line}\n{IPUTILS_LOST}")), "{line}");
+    }
+    assert!(!has_icmp_message(IPUTILS_LOST));
+
+    let request = EchoRequest { addr: ip(V4), timeout: Duration::from_millis(1900), ttl: None };
+    let arguments = Variant::of("iputils", request.addr).lasting_arguments(request, 0);
+    assert_eq!(arguments.join(" "), "-i 4 -n -c 4 -W 2 10.0.2.9");
 }
 
 #[test]
@@ -88,6 +112,20 @@ fn replies_and_icmp_errors_are_read_on_unix() {
         ("From 10.0.1.2: icmp_seq=1 Redirect Host(New nexthop: 10.0.1.3)", EchoOutcome::Lost),
         // BusyBox
         ("64 bytes from 10.0.2.9: seq=0 ttl=64 time=0.068 ms", reply(68)),
+        ("64 bytes from 10.0.1.2: seq=0 ttl=64 time=0.156 ms", unreachable(FOREIGN)),
+        (
+            "64 bytes from 10.0.1.2: seq=0 ttl=64 time=0.156 ms\n\
+             64 bytes from 10.0.2.9: seq=0 ttl=64 time=0.200 ms (DUP!)",
+            reply(200),
+        ),
+        // inetutils
+        ("64 bytes from fd00:1::2: Time exceeded: Hop limit exceeded", exceeded("fd00:1::2")),
+        (
+            "92 bytes from 10.0.1.2: Packet Filtered",
+            unreachable("packet filtered, reported by 10.0.1.2"),
+        ),
+        // toybox
+        ("64 bytes from fd00:2::9: icmp_seq=1 ttl=0 time=7 ms", reply(7000)),
         // macOS and the BSDs
         ("16 bytes from fd00:2::9, icmp_seq=0 hlim=64 time=0.051 ms", reply(51)),
         ("64 bytes from 10.0.2.9: icmp_seq=0 ttl=255 time=0.412345 ms", reply(412)),
@@ -105,7 +143,8 @@ fn replies_and_icmp_errors_are_read_on_unix() {
         ("Request timeout for icmp_seq 0", EchoOutcome::Lost),
     ] {
         let stdout = IPUTILS_LOST.replacen('\n', &format!("\n{line}\n"), 1);
-        assert_eq!(unix(&stdout, ""), Ok(expected), "{line}");
+        let destination = ip(if line.contains(V6) { V6 } else { V4 });
+        assert_eq!(parse_unix(&output(&stdout, ""), destination), Ok(expected), "{line}");
     }
     assert_eq!(unix(IPUTILS_LOST, ""), Ok(EchoOutcome::Lost));
     assert_eq!(unix(BSD_LOST, ""), Ok(EchoOutcome::Lost));
@@ -116,6 +155,7 @@ fn a_missing_route_makes_the_destination_unreachable() {
     for (stdout, stderr, reason) in [
         ("", "ping: connect: Network is unreachable\n", "network is unreachable"),
         ("PING 10.0.2.9\n", "ping: sendto: Network is unreachable\n", "network is unreachable"),
+        ("", "ping: sending packet: Network is unreachable\n", "network is unreachable"),
         (BSD_LOST, "ping: sendto: Host is down\n", "host is down"),
         ("", "ping6: UDP connect: No route to host\n", "no route to host"),
     ] {
@@ -129,6 +169,8 @@ fn a_run_that_sent_nothing_is_an_error_with_a_remedy() {
     for (stdout, stderr, remedy) in [
         (header, "ping: permission denied (are you root?)\n", "CAP_NET_RAW"),
         ("", "ping: socktype: SOCK_RAW\nping: socket: Operation not permitted\n", "CAP_NET_RAW"),
+        ("", "ping: Lacking privilege for icmp socket.\n", "CAP_NET_RAW"),
+        ("", "ping: socket SOCK_DGRAM 1: Permission denied\n", "socket; add this user's group"),
         (IPUTILS_LOST, "ping: sendmsg: Operation not permitted\n", "firewall"),
         ("", "ping: invalid option -- 'n'\n", "invalid option"),
         ("10.0.2.9 is alive!\n", "", "install a supported ping"),
@@ -137,8 +179,8 @@ fn a_run_that_sent_nothing_is_an_error_with_a_remedy() {
         let error = unix(stdout, stderr).unwrap_err();
         assert!(error.contains(remedy), "{stderr}: {error}");
     }
-    let killed = Output { stdout: header, stderr: "", exit_code: None };
-    assert!(parse_unix(killed, ip(V4)).unwrap_err().contains("system call filter"));
+    let killed = Output { exit_code: None, ..output(header, "") };
+    assert!(parse_unix(&killed, ip(V4)).unwrap_err().contains("system call filter"));
 }
 
 #[test]
@@ -156,6 +198,13 @@ fn windows_is_read_in_any_language() {
         (V4, "Reply from 10.0.1.2: Destination host unreachable.", rejected.clone()),
         (V4, "Antwort von 10.0.1.2: Zielhost nicht erreichbar.", rejected),
         (V4, "Reply from 10.0.1.2: TTL expired in transit.", exceeded("10.0.1.2")),
+        (
+            V4,
+            "Antwort von 10.0.1.2: Die G\u{fffd}ltigkeitsdauer wurde bei der \u{fffd}bertragung \
+             \u{fffd}berschritten.",
+            exceeded("10.0.1.2"),
+        ),
+        (V4, "Reply from 10.0.1.2: bytes=32 time=14ms TTL=57", unreachable(FOREIGN)),
         (V4, "Request timed out.", EchoOutcome::Lost),
         (V4, "PING: transmit failed. General failure.", EchoOutcome::Lost),
     ] {
@@ -163,11 +212,10 @@ fn windows_is_read_in_any_language() {
             "\r\nPinging {addr} with 32 bytes of data:\r\n{line}\r\n\r\nPing statistics for \
              {addr}:\r\n    Packets: Sent = 1, Received = 1, Lost = 0 (0% loss),\r\n"
         );
-        let output = Output { stdout: &stdout, stderr: "", exit_code: Some(0) };
-        assert_eq!(parse_windows(output, ip(addr)), Ok(expected), "{line}");
+        assert_eq!(parse_windows(&output(&stdout, ""), ip(addr)), Ok(expected), "{line}");
     }
     let stdout = "Unable to contact IP driver. General failure.\r\n";
-    assert!(parse_windows(Output { stdout, stderr: "", exit_code: Some(1) }, ip(V4)).is_err());
+    assert!(parse_windows(&output(stdout, ""), ip(V4)).is_err());
 }
 
 #[test]
@@ -182,6 +230,6 @@ fn parsing_output_never_panics() {
     crate::sim::fuzz::fuzz("ping output", &golden.map(Vec::from), |input| {
         let text = String::from_utf8_lossy(input);
         let _ = unix(&text, &text);
-        let _ = parse_windows(Output { stdout: &text, stderr: "", exit_code: Some(0) }, ip(V4));
+        let _ = parse_windows(&output(&text, ""), ip(V4));
     });
 }

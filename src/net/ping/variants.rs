@@ -1,15 +1,19 @@
-//! Builds the arguments for running `ping` on each operating system.
+//! Builds the arguments for each implementation of `ping`.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::output::{self, Output};
-use super::{EchoOutcome, EchoRequest};
+use super::{EXIT_GRACE, EchoOutcome, EchoRequest};
 use crate::base::units::Family;
 
 /// The longest timeout to pass to `ping`, chosen so that every implementation accepts it. iputils
 /// and BusyBox refuse more than 2,147 seconds.
 const WAIT_MAX: Duration = Duration::from_secs(2000);
+
+/// The number of ICMP messages after which a `ping` with [`Variant::lasting_arguments`] exits. It
+/// allows for a redirect from each of three routers, and the reply.
+const MESSAGES_MAX: u32 = 4;
 
 /// The option that limits how long `ping` waits for a reply.
 #[derive(Clone, Copy)]
@@ -24,42 +28,56 @@ enum WaitOption {
 /// One implementation of `ping`.
 pub(super) struct Variant {
     /// The operating systems that have this implementation of `ping`, as named by
-    /// [`std::env::consts::OS`].
+    /// [`std::env::consts::OS`], or the packages that provide it on Linux.
     systems: &'static [&'static str],
     family: Family,
     pub(super) program: &'static str,
     /// The directory in which `ping` is normally installed, with a trailing separator. It is used
     /// if the program is not in `PATH`.
     pub(super) directory: &'static str,
-    /// The options that send a single request and turn off name lookups.
-    options: &'static [&'static str],
+    /// The option that turns off name lookups, if the program makes any.
+    numeric_option: Option<&'static str>,
+    count_option: &'static str,
     wait: WaitOption,
     ttl_option: &'static str,
     /// Whether `ping` needs `-v` to print ICMP errors. `-v` is passed only for requests that set a
     /// TTL, because it makes `ping` print ICMP errors meant for other processes too.
     hides_errors: bool,
-    pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
+    /// Whether an ICMP redirect can count towards the number of replies after which `ping` exits.
+    pub(super) counts_redirects: bool,
+    pub(super) parse: fn(&Output, IpAddr) -> Result<EchoOutcome, String>,
 }
 
 /// The variant for iputils and BusyBox, which accept the same options. It is also the default for
 /// unlisted systems.
 const LINUX: Variant = Variant {
-    systems: &["linux"],
+    systems: &["iputils", "busybox"],
     family: Family::Any,
     program: "ping",
     directory: "/bin/",
-    options: &["-n", "-c", "1"],
+    numeric_option: Some("-n"),
+    count_option: "-c",
     wait: WaitOption::Seconds("-W"),
     ttl_option: "-t",
     hides_errors: false,
+    counts_redirects: true,
     parse: output::parse_unix,
 };
 
-const BSD: Variant = Variant { directory: "/sbin/", ..LINUX };
+const BSD: Variant = Variant { directory: "/sbin/", counts_redirects: false, ..LINUX };
 
 /// The known implementations of `ping`, in order of precedence.
-const VARIANTS: &[Variant] = &[
+static VARIANTS: &[Variant] = &[
     LINUX,
+    Variant { systems: &["toybox"], numeric_option: None, ..LINUX },
+    Variant { systems: &["inetutils"], family: Family::V4, ttl_option: "--ttl", ..LINUX },
+    Variant {
+        systems: &["inetutils"],
+        program: "ping6",
+        wait: WaitOption::Missing,
+        ttl_option: "--ttl",
+        ..LINUX
+    },
     Variant {
         systems: &["macos", "dragonfly", "netbsd", "openbsd"],
         family: Family::V6,
@@ -84,27 +102,44 @@ const VARIANTS: &[Variant] = &[
         family: Family::Any,
         program: "ping.exe",
         directory: "C:\\Windows\\System32\\",
-        options: &["-n", "1"],
+        numeric_option: None,
+        count_option: "-n",
         wait: WaitOption::Millis("-w"),
         ttl_option: "-i",
         hides_errors: false,
+        counts_redirects: false,
         parse: output::parse_windows,
     },
 ];
 
 impl Variant {
-    /// Returns the implementation of `ping` to use for `addr` on the operating system `system`.
+    /// Returns the implementation of `ping` to use for `addr` on `system`.
     pub(super) fn of(system: &str, addr: IpAddr) -> &'static Variant {
         let found = VARIANTS
             .iter()
             .find(|variant| variant.systems.contains(&system) && variant.family.includes(addr));
-        found.unwrap_or(&LINUX)
+        found.unwrap_or(&VARIANTS[0])
     }
 
-    /// Returns the command-line arguments that send `request`. The destination is always the last
-    /// one.
-    pub(super) fn arguments(&self, request: EchoRequest) -> Vec<String> {
-        let mut arguments: Vec<String> = self.options.iter().map(ToString::to_string).collect();
+    /// Returns the command-line arguments that send `request`. A `scope_id` other than zero selects
+    /// the interface of a link-local destination.
+    pub(super) fn arguments(&self, request: EchoRequest, scope_id: u32) -> Vec<String> {
+        self.arguments_for(1, request, scope_id)
+    }
+
+    /// Like [`Variant::arguments`], but the program keeps running after an ICMP redirect, and also
+    /// after the reply. It is told to send several requests, so far apart that the caller kills it
+    /// before the second.
+    pub(super) fn lasting_arguments(&self, request: EchoRequest, scope_id: u32) -> Vec<String> {
+        let interval_s = (request.timeout.min(WAIT_MAX) + EXIT_GRACE).as_secs() + 2;
+        let mut arguments = vec!["-i".to_string(), interval_s.to_string()];
+        arguments.extend(self.arguments_for(MESSAGES_MAX, request, scope_id));
+        arguments
+    }
+
+    fn arguments_for(&self, count: u32, request: EchoRequest, scope_id: u32) -> Vec<String> {
+        let mut arguments = Vec::from_iter(self.numeric_option.map(String::from));
+        arguments.extend([self.count_option.to_string(), count.to_string()]);
         // Avoid a timeout of zero, which some implementations of `ping` treat as unlimited.
         let timeout_ms = request.timeout.min(WAIT_MAX).as_millis().max(1);
         match self.wait {
@@ -122,7 +157,10 @@ impl Variant {
                 arguments.push("-v".to_string());
             }
         }
-        arguments.push(request.addr.to_string());
+        arguments.push(match scope_id {
+            0 => request.addr.to_string(),
+            _ => format!("{}%{scope_id}", request.addr),
+        });
         arguments
     }
 }
