@@ -212,7 +212,7 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Ear
             parsed.free.push(arg);
             if parsed.free.len() > program.free_max {
                 let last = parsed.free.last().map_or("", String::as_str);
-                let shown = text::redact_url(last).unwrap_or_else(|| last.to_string());
+                let shown = text::redact::redact_input(last);
                 return Err(format!("unexpected argument \"{shown}\"").into());
             }
             continue;

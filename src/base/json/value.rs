@@ -9,7 +9,7 @@
 use std::borrow::Cow;
 
 use super::{Kind, Reader, SyntaxError};
-use crate::base::text;
+use crate::base::text::{self, redact::redact_input};
 
 /// Maximum length of the result of [`Value::brief`], in characters.
 const BRIEF_LEN_MAX: usize = 40;
@@ -151,10 +151,9 @@ impl<'a> Value<'a> {
     }
 }
 
-/// Escapes, truncates and quotes `text` for an error message. Secrets in a URL are redacted.
+/// Escapes, truncates and quotes `text` for an error message. Likely secrets are redacted.
 pub fn brief_text(text: &str, quote: &str) -> String {
-    let redacted = text::redact_url(text);
-    let text = reveal_invisible(&text::escape(redacted.as_deref().unwrap_or(text)));
+    let text = reveal_invisible(&text::escape(&redact_input(text)));
     let len_max = BRIEF_LEN_MAX - 2 * quote.len();
     let len = text::width(&text).min(len_max);
     format!("{quote}{}{quote}", text::fit(&text, len))

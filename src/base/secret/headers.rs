@@ -1,7 +1,6 @@
-//! The custom HTTP headers of a check or an alert receiver. All header values are treated as
-//! secrets.
+//! The custom HTTP headers of a check or an alert receiver.
 
-use super::{Environment, Secret, Template};
+use super::{Environment, RequestPart, Secret, Template};
 use crate::base::text::http::{is_header_value, is_token};
 
 /// Maximum number of custom headers in one request.
@@ -29,6 +28,15 @@ impl HeaderTemplate {
     pub(crate) fn new(name: &str, value: &str) -> Result<HeaderTemplate, String> {
         check_header(name, value)?;
         Ok(HeaderTemplate { name: name.to_string(), value: value.parse()? })
+    }
+
+    /// Returns the header as it is written, for deciding whether it is secret.
+    pub(crate) fn request_part(&self) -> RequestPart<'_> {
+        let value = self.value.source();
+        if self.value.has_variables() {
+            return RequestPart::Variable(value);
+        }
+        RequestPart::Header { name: &self.name, value }
     }
 
     /// Expands the environment variables in the header's value.

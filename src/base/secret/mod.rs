@@ -3,19 +3,23 @@
 //! A configuration stores a [`Template`], which may refer to environment variables as `${NAME}`.
 //! Expanding it yields a [`Secret`]. Neither type implements `Display`, and their `Debug` output
 //! hides the text, so a secret can reach a message only through an explicit call.
+//!
+//! [`RequestPart`] defines which parts of a request are secret, and a [`Redactor`] removes them from
+//! what a server sends back.
 
 mod credentials;
+mod definition;
 mod headers;
 mod template;
 
 use std::fmt;
 
 pub(crate) use credentials::{Credentials, split_user_info};
+pub(crate) use definition::{RequestPart, Secrecy, is_plain_header, redactor_for};
 pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
 pub(crate) use template::{Environment, Template};
 
-/// The text that is displayed in place of a secret.
-pub(crate) const HIDDEN: &str = "***";
+pub(crate) use crate::base::text::redact::{HIDDEN, Redactor};
 
 /// Sensitive text, which may be sent to its intended peer but must never be displayed.
 #[derive(Clone, PartialEq, Eq, Default)]

@@ -7,6 +7,7 @@
 pub mod encoding;
 pub(crate) mod hex;
 pub(crate) mod http;
+pub(crate) mod redact;
 pub mod table;
 
 use std::borrow::{Borrow, Cow};
@@ -150,27 +151,6 @@ pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
 /// Appends a colon and `cause` to `message`, unless `cause` is empty.
 pub fn with_cause(message: &str, cause: &str) -> String {
     if cause.is_empty() { message.to_string() } else { format!("{message}: {cause}") }
-}
-
-/// Hides a URL's credentials, path and query, which may contain a password or an API key.
-///
-/// Returns `None` if `text` is neither a URL nor of the form `USER:PASSWORD@HOST`.
-pub(crate) fn redact_url(text: &str) -> Option<String> {
-    let Some((scheme, rest)) = text.split_once("://") else {
-        let (credentials, host) = text.rsplit_once('@')?;
-        return credentials.contains(':').then(|| format!("…@{host}"));
-    };
-    let (credentials, rest) = match rest.split_once('@') {
-        Some((_, rest)) => {
-            // Search for the last `@`, because a password may itself contain one.
-            let last_at = rest.split('/').next().and_then(|authority| authority.rfind('@'));
-            ("…@", &rest[last_at.map_or(0, |at| at + 1)..])
-        }
-        None => ("", rest),
-    };
-    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    let path = if path.len() > 1 { "/…" } else { path };
-    Some(format!("{scheme}://{credentials}{host}{path}"))
 }
 
 #[cfg(test)]

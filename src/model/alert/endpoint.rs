@@ -7,8 +7,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-use crate::base::secret::{Credentials, Environment, HIDDEN, Template, split_user_info};
-use crate::base::text;
+use crate::base::secret::{Credentials, Environment, HIDDEN, Redactor, Template, split_user_info};
 use crate::base::units::{HostPort, HttpUrl};
 
 /// A URL type that identifies a server and contains no credentials.
@@ -181,12 +180,12 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let Ok(endpoint) = self.resolve(environment) else {
             return message.to_string();
         };
-        let variables = &origin[variables_at..];
         let address = endpoint.url.address();
         let host = address.host.to_string();
-        let message = message.replace(&address.to_string(), variables);
-        let message = message.replace(&format!("[{host}]"), variables);
-        text::replace_words(&message, |word| (word == host).then_some(variables))
+        let mut redactor = Redactor::default();
+        redactor.add(&host);
+        // Drop the port first, since it is too short to be redacted by itself.
+        redactor.replace(&message.replace(&address.to_string(), &host), &origin[variables_at..])
     }
 }
 

@@ -11,7 +11,8 @@ use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, to_json_line};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{
-    Credentials, Environment, HEADERS_MAX, HIDDEN, Secret, SecretHeader, Template,
+    Credentials, Environment, HEADERS_MAX, HIDDEN, HeaderTemplate, RequestPart, Secret,
+    SecretHeader, Template,
 };
 use crate::base::units::{Host, HostPort, is_host};
 use crate::model::http::{
@@ -126,22 +127,30 @@ pub(super) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
 }
 
 impl Preset {
+    /// Returns the parts of the preset's HTTP request as they are written in the fleet file. Text
+    /// that refers to the environment is a [`RequestPart::Variable`].
+    pub(crate) fn request_parts(&self) -> Vec<RequestPart<'_>> {
+        let options = &self.http;
+        let mut parts = Vec::new();
+        parts.extend(self.path.as_deref().map(RequestPart::Path));
+        parts.extend(options.request_body.as_ref().map(|body| RequestPart::Body(body.expose())));
+        parts.extend(options.headers.iter().map(HeaderTemplate::request_part));
+        if let Some(user) = self.user.as_deref().filter(|_| self.is_http()) {
+            let password = options.password.as_ref().map(Template::source);
+            // Without a password, the user name may be an access token.
+            let secret = password.unwrap_or(user);
+            parts.push(if secret.parse().is_ok_and(|text: Template| text.has_variables()) {
+                RequestPart::Variable(secret)
+            } else {
+                RequestPart::Login { user, password: password.unwrap_or_default() }
+            });
+        }
+        parts
+    }
+
     /// Returns whether the preset sends a password, a token or a cookie to an HTTP server.
     pub(crate) fn has_credentials(&self) -> bool {
         self.is_http() && (self.user.is_some() || self.http.headers.iter().any(is_credential))
-    }
-
-    /// Returns whether any credential is given literally instead of through an environment
-    /// variable.
-    pub(crate) fn has_literal_credentials(&self) -> bool {
-        let mut headers = self.http.headers.iter();
-        let password = self.http.password.as_ref().map(Template::source);
-        // If there is no password, treat the user name as the secret, because it may be an access
-        // token.
-        let login =
-            password.or(self.user.as_deref()).and_then(|text| text.parse::<Template>().ok());
-        (self.is_http() && login.is_some_and(|secret| !secret.has_variables()))
-            || headers.any(|header| is_credential(header) && !header.value.has_variables())
     }
 
     /// Builds an `HttpCheck` from these settings. If a header refers to an environment variable

@@ -10,11 +10,11 @@ use super::http::{self, HTTP_KEYS, check_server_name};
 use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, to_compact_json, to_json_line, to_redacted_json_line};
 use crate::base::json::{Kind, quote};
-use crate::base::secret::Environment;
+use crate::base::secret::{Environment, RequestPart, Secrecy};
 use crate::base::text::closest_match;
 use crate::base::units::{Family, Host, HostPort, is_host};
 use crate::model::http::HttpCheck;
-use crate::model::script::preset::{NAMES, Preset};
+use crate::model::script::preset::{NAMES, Preset, is_preset_data};
 use crate::model::script::{
     CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, StartTls, Step, TEXT_BYTES_MAX, escape,
     unescape,
@@ -116,6 +116,23 @@ impl Exchange {
             Some(FleetScript::Preset(preset)) if preset.is_http() => Some(preset),
             _ => None,
         }
+    }
+
+    /// Returns what a probe sends that may be secret, as it is written in the fleet file.
+    pub(crate) fn request_parts(&self) -> Vec<RequestPart<'_>> {
+        match &self.script {
+            None => Vec::new(),
+            Some(FleetScript::Preset(preset)) => preset.request_parts(),
+            Some(FleetScript::Steps(steps)) => {
+                let sent = steps.iter().filter_map(|step| step.send.as_deref());
+                sent.filter(|bytes| !is_preset_data(bytes)).map(RequestPart::Send).collect()
+            }
+        }
+    }
+
+    /// Returns the highest secrecy of anything that a probe sends.
+    pub(crate) fn secrecy(&self) -> Secrecy {
+        self.request_parts().into_iter().map(RequestPart::secrecy).max().unwrap_or_default()
     }
 
     /// Returns the HTTP check with its variables expanded, if the preset is `http` or `https`.

@@ -6,6 +6,7 @@
 //! agent's environment.
 
 mod json_field;
+mod secrets;
 
 use std::fmt;
 use std::str::FromStr;

@@ -27,6 +27,10 @@ pub(crate) const POSTGRES_VERSION: &[u8] = b"\0\x03\0\0";
 /// The header of PostgreSQL's ReadyForQuery message.
 pub(crate) const POSTGRES_READY: &[u8] = b"Z\0\0\0\x05";
 
+/// What follows the user name in the login of the `postgres` and `mysql` presets.
+const POSTGRES_LOGIN_END: &str = "\0database\0postgres\0application_name\0tcpmon\0\0";
+const MYSQL_LOGIN_END: &[u8] = b"\0\0mysql_native_password\0\x14\x0cprogram_name\x06tcpmon";
+
 /// The name of a built-in script, with its options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Preset {
@@ -93,6 +97,19 @@ impl Preset {
             _ => Dialogue { session: http(self, address), ..Dialogue::default() },
         }
     }
+}
+
+/// Returns whether `bytes` is what a preset other than HTTP sends, and so has no secret. Agents get
+/// presets as plain steps, and can't otherwise tell them from hand-written ones.
+pub(crate) fn is_preset_data(bytes: &[u8]) -> bool {
+    if bytes.ends_with(POSTGRES_LOGIN_END.as_bytes()) || bytes.ends_with(MYSQL_LOGIN_END) {
+        return true;
+    }
+    let step = send(bytes);
+    NAMES.into_iter().map(Preset::new).filter(|preset| !preset.is_http()).any(|preset| {
+        let Dialogue { greeting, upgrade, session } = preset.dialogue(&HostPort::default(), false);
+        [greeting, upgrade.unwrap_or_default(), session].concat().contains(&step)
+    })
 }
 
 /// The steps of a preset, split at the point where TLS can start.
@@ -246,7 +263,7 @@ fn postgres_encryption_query() -> Vec<Step> {
 /// Starts a login, as `pg_isready` does. It takes a login attempt for the server to report that it
 /// is starting, shutting down or recovering (SQLSTATE 57P03), or out of connections (53300).
 fn postgres_login(user: &str) -> Vec<Step> {
-    let parameters = format!("user\0{user}\0database\0postgres\0application_name\0tcpmon\0\0");
+    let parameters = format!("user\0{user}{POSTGRES_LOGIN_END}");
     let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;
     let startup = [&len.to_be_bytes(), POSTGRES_VERSION, parameters.as_bytes()].concat();
 
@@ -366,8 +383,7 @@ pub fn mysql_starttls() -> Vec<u8> {
 /// Returns the payload of a login packet that has no password and identifies this program as the
 /// client. If the server wants another authentication plugin, it says so in its reply.
 pub fn mysql_login(user: &str, with_tls: bool) -> Vec<u8> {
-    let rest = b"\0\0mysql_native_password\0\x14\x0cprogram_name\x06tcpmon";
-    [&mysql_client_header(with_tls)[..], user.as_bytes(), rest].concat()
+    [&mysql_client_header(with_tls)[..], user.as_bytes(), MYSQL_LOGIN_END].concat()
 }
 
 /// Frames a payload as the MySQL packet with this sequence number.

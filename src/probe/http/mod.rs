@@ -11,7 +11,6 @@
 mod content;
 mod cookies;
 mod navigation;
-mod redaction;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +27,6 @@ use crate::net::http::message::MessageError;
 use crate::sys::clock;
 use content::ContentError;
 use navigation::{Navigation, Next, Obstacle, Verdict};
-use redaction::redact;
 
 /// Maximum number of unneeded body bytes to read and discard so that the connection can close
 /// without a TCP reset. Larger bodies are cut off, because many agents are on metered links.
@@ -209,7 +207,7 @@ impl Chain<'_> {
         if hop.address.host != target.address.host {
             // Redact the message, because its host name came from the server's redirect and may
             // contain a secret from our request.
-            failure.text = redact(self.check, &failure.text);
+            failure.text = self.check.redact(&failure.text);
         }
         let verdict = match failure.why {
             FailureKind::Unsupported => self.navigation.stop_at(Obstacle::UnsupportedTls, failure),
@@ -268,7 +266,7 @@ impl Chain<'_> {
             }
             ExchangeError::Receive(error) => self.read_failure(error, "response"),
             ExchangeError::NotHttp(line) => {
-                let line = redact(self.check, &String::from_utf8_lossy(&line));
+                let line = self.check.redact(&String::from_utf8_lossy(&line));
                 let text =
                     format!("expected HTTP, got {}", quoted(line.as_bytes(), EXCERPT_BYTES_MAX));
                 Failure { why: FailureKind::Mismatch, text }

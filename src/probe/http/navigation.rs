@@ -6,7 +6,6 @@
 //! `Host` header, for example to probe one server behind a load balancer.
 
 use super::cookies::CookieJar;
-use super::redaction::redact;
 
 use crate::base::text::truncate;
 use crate::base::units::{Host, HostPort, HttpUrl, JoinError};
@@ -370,7 +369,7 @@ impl<'a> Navigation<'a> {
         let origin = url.origin();
         let origin = if origin == self.start.origin() { "" } else { &origin };
         let path = url.path().split(';').next().unwrap_or_default();
-        let text = redact(self.check, &format!("{origin}{path}"));
+        let text = self.check.redact(&format!("{origin}{path}"));
         truncate(&text, SHOWN_URL_BYTES_MAX).to_string()
     }
 }

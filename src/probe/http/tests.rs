@@ -42,7 +42,7 @@ fn read_request(stream: &TcpStream) -> Request {
     request::read(&mut BufReader::new(stream), [127, 0, 0, 1].into()).unwrap()
 }
 
-/// Answers according to the path. `/go?to=URL` redirects, and a number is returned as the status.
+/// Answers according to the path. `/go;to=URL` redirects, and a number is returned as the status.
 fn site(mut stream: TcpStream) {
     let request = read_request(&stream);
     let moved = |to: &str| format!("HTTP/1.1 302 Found\r\nLocation: {to}\r\n\r\n");
@@ -104,42 +104,42 @@ fn each_response_has_its_verdict_and_reason() {
         ("/401", "", "mismatch: 401 Unauthorized"),
         ("/404", r#", "status": ["2xx", 401]"#, "mismatch: 404 Not Found, expected 2xx or 401"),
         ("/500", hello, "mismatch: 500 Internal Server Error"),
-        ("/go?to=/200", hello, "up"),
-        ("/go?to=/502/", "", "mismatch: 502 Bad Gateway after a redirect to /502/"),
-        ("/go?to=/502/", r#", "redirects": "none""#, "up"),
+        ("/go;to=/200", hello, "up"),
+        ("/go;to=/502/", "", "mismatch: 502 Bad Gateway after a redirect to /502/"),
+        ("/go;to=/502/", r#", "redirects": "none""#, "up"),
         (
-            "/go?to=403",
+            "/go;to=403",
             "",
             "up: 403 Forbidden after a redirect to /403, which is taken for a login",
         ),
-        ("/go?to=/401", r#", "user": "me""#, "mismatch: 401 Unauthorized after a redirect to /401"),
+        ("/go;to=/401", r#", "user": "me""#, "mismatch: 401 Unauthorized after a redirect to /401"),
         (
-            "/go?to=/200",
+            "/go;to=/200",
             r#", "redirects": "none", "body": "hello""#,
             "mismatch: body: \"hello\" not found in 0 bytes (the response is 302 Found)",
         ),
         (
-            "/go?to=app:open",
+            "/go;to=app:open",
             "",
             "up: the redirect was not followed, because it leads to another protocol",
         ),
-        ("/go?to=http://:1/", "", "mismatch: 302 Found with an invalid Location"),
+        ("/go;to=http://:1/", "", "mismatch: 302 Found with an invalid Location"),
         (
-            "/go?to=//www.site.test/",
+            "/go;to=//www.site.test/",
             "",
             "up: the redirect to http://www.site.test/ was not followed, because --allow or --deny \
              forbids that address",
         ),
-        ("/go?to=//www.site.test/", strict, "local: connect to www.site.test:80: "),
+        ("/go;to=//www.site.test/", strict, "local: connect to www.site.test:80: "),
         (
-            "/go?to=//gone.test/",
+            "/go;to=//gone.test/",
             r#", "redirects": "any""#,
             "dns: resolve gone.test: the name has no address after a redirect to http://gone.test/",
         ),
         ("/self", "", "mismatch: redirect loop at /self"),
-        ("/go?to=", "", "up"),
+        ("/go;to=", "", "up"),
         (
-            "/go?to=//hunter2.test/",
+            "/go;to=//hunter2.test/",
             r#", "redirects": "any", "headers": {"X-Key": "${TOKEN}"}"#,
             "dns: resolve ***.test: the name has no address after a redirect to http://***.test/",
         ),
@@ -207,7 +207,7 @@ fn a_redirect_to_tls_records_no_certificate_but_is_checked() {
         seen.lock().unwrap().extend(session.heard().unwrap());
         session.say(b"HTTP/1.1 503 Busy\r\n\r\n").unwrap();
     });
-    let options = format!(r#""path": "/go?to=https://site.test:{secure_port}/a", "user": "me""#);
+    let options = format!(r#""path": "/go;to=https://site.test:{secure_port}/a", "user": "me""#);
     let outcome = probe(&target(&format!("site.test:{}", serve(site)), "", &options));
     assert_eq!(outcome.sample.tls, None);
     assert!(describe(outcome).starts_with("mismatch: 503 Service Unavailable after a redirect"));
@@ -234,7 +234,7 @@ fn unsupported_tls_is_unknown_unless_a_plain_check_was_redirected_to_it() {
     assert!(direct.is_unknown() && direct.tls.unwrap().certificate.is_some());
 
     let address = format!("site.test:{}", serve(site));
-    let path = format!(r#""path": "/go?to=https://site.test:{old_port}/""#);
+    let path = format!(r#""path": "/go;to=https://site.test:{old_port}/""#);
     let plain = describe(probe(&target(&address, "", &path)));
     assert!(plain.starts_with("up: ") && plain.ends_with("that server's TLS"), "{plain}");
     assert!(probe(&target(&address, "", &(path + r#", "status": 200"#))).sample.is_unknown());
@@ -271,6 +271,6 @@ fn secrets_are_redacted_in_any_case_and_encoding() {
         ("é HUNTER2 and hunter2", "é *** and ***"),
         ("/a%20b", "/a%20b"),
     ] {
-        assert_eq!(redact(check_of(&target), text), expected);
+        assert_eq!(check_of(&target).redact(text), expected);
     }
 }

@@ -6,7 +6,7 @@
 //! agent probes the target.
 
 use super::{BUILT_IN, Fleet, FleetTarget};
-use crate::base::secret::Environment;
+use crate::base::secret::{Environment, Secrecy};
 use crate::base::text::format_list;
 use crate::model::config::parse_context::Problems;
 use crate::model::script::CertRule;
@@ -23,7 +23,7 @@ impl FleetTarget {
     /// Returns whether a password or token is given literally instead of through an environment
     /// variable.
     pub(crate) fn has_literal_credentials(&self) -> bool {
-        self.exchange.http_preset().is_some_and(Preset::has_literal_credentials)
+        self.exchange.secrecy() == Secrecy::Credential
     }
 }
 

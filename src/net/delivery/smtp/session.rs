@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::reply::{Malformed, Reply};
 use crate::base::crypto::base64_string;
-use crate::base::secret::{Credentials, HIDDEN};
+use crate::base::secret::{Credentials, Redactor, RequestPart, redactor_for};
 use crate::base::text;
 use crate::model::script::CertRule;
 use crate::model::{Failure, Trust};
@@ -24,9 +24,8 @@ pub(super) struct Session {
     connection: Connection,
     /// Received bytes that are not yet part of a complete reply.
     input: Vec<u8>,
-    /// The credentials, in every encoding in which a server might echo them, so that they can be
-    /// hidden when a reply is displayed.
-    secrets: Vec<String>,
+    /// Removes the login from replies.
+    redactor: Redactor,
     /// Whether the connection still works, so that QUIT can be sent. An I/O error, a malformed
     /// reply or a failed TLS handshake clears this flag.
     is_usable: bool,
@@ -34,13 +33,8 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new(connection: Connection, login: Option<&Credentials>) -> Session {
-        let mut secrets = Vec::new();
-        if let Some(login) = login {
-            let password = login.password.expose();
-            secrets = vec![plain_response(login), base64(password), password.to_string()];
-            secrets.extend([base64(login.user.expose()), login.user.expose().to_string()]);
-        }
-        Session { connection, input: Vec::new(), secrets, is_usable: true }
+        let redactor = redactor_for(login.map(RequestPart::from));
+        Session { connection, input: Vec::new(), redactor, is_usable: true }
     }
 
     /// Returns whether the other end of the connection is a loopback address.
@@ -114,10 +108,7 @@ impl Session {
 
     /// Returns a reply's code and text, in a form that is safe to display.
     pub(super) fn describe(&self, reply: &Reply) -> String {
-        let mut text = reply.lines.join(" ");
-        for secret in &self.secrets {
-            text = text.replace(secret, HIDDEN);
-        }
+        let text = self.redactor.redact(&reply.lines.join(" "));
         let text = text::escape(&text);
         let description =
             format!("{} {}", reply.code, text::truncate(&text, QUOTED_REPLY_BYTES_MAX));

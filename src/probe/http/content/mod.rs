@@ -9,7 +9,6 @@ mod search;
 
 use std::io::BufRead;
 
-use super::redaction::redact;
 use crate::base::json::{self, Kind, Value, brief_text};
 use crate::base::units::{format_size, pluralize};
 use crate::model::http::{HttpCheck, compact_json};
@@ -137,7 +136,7 @@ pub(super) fn examine<S: BufRead>(
         // differently. Report the result as unknown if a missed match could have changed it: either
         // the check failed, or it requires some text to be absent.
         Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
-            Err(unknown(&format!("its character set is {}", redact(check, &name))))
+            Err(unknown(&format!("its character set is {}", check.redact(&name))))
         }
         _ => outcome,
     }
@@ -150,7 +149,7 @@ fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), Cont
         // it, as browsers do.
         let harmless = ["identity", "chunked", "none", "utf-8"];
         if !harmless.iter().any(|name| coding.eq_ignore_ascii_case(name)) {
-            let coding = brief_text(&redact(check, &coding), "");
+            let coding = brief_text(&check.redact(&coding), "");
             return Err(unknown(&format!("it is compressed with {coding}")));
         }
     }
@@ -189,9 +188,9 @@ fn examine_json(
 
 fn describe_value(check: &HttpCheck, value: Value<'_>) -> String {
     match value.kind() {
-        Kind::String(text) => brief_text(&redact(check, &text), "\""),
+        Kind::String(text) => brief_text(&check.redact(&text), "\""),
         Kind::Array | Kind::Object => value.brief(),
-        _ => brief_text(&redact(check, &compact_json(value)), ""),
+        _ => brief_text(&check.redact(&compact_json(value)), ""),
     }
 }
 

@@ -65,7 +65,8 @@ fn text_is_searched_in_the_character_set_of_the_page() {
 
 #[test]
 fn json_failures_name_the_field_and_hide_secrets() {
-    let options = r#""json": {"state": "grün", "db.up": true}, "headers": {"X-Key": "id hunter2"}"#;
+    let options =
+        r#""json": {"state": "grün", "db.up": true}, "headers": {"X-Key": "key=hunter2"}"#;
     let deep = "[".repeat(100) + &"]".repeat(100);
     for (body, expected) in [
         (r#"{"db": {"up": true}, "state": "grün"}"#.as_bytes(), "up"),

@@ -7,8 +7,10 @@ pub(crate) mod http_framing;
 
 use std::fmt::Display;
 
+use crate::base::secret::{Redactor, RequestPart};
 use crate::base::text::truncate;
 use crate::base::units::format_duration;
+use crate::model::script::preset::is_preset_data;
 use crate::model::script::{Expect, RESPONSE_BYTES_MAX, Script, StartTls, Step, escape};
 use crate::model::{Failure, FailureKind, Mono};
 use http_framing::ResponseDecoder;
@@ -38,6 +40,8 @@ pub enum RunnerStep<'s> {
 /// The state of a running script.
 #[derive(Debug, Default)]
 pub struct ScriptRunner<'s> {
+    /// The whole script, whose `send` steps may contain secrets.
+    script: &'s [Step],
     /// The remaining steps, starting with the current one.
     steps: &'s [Step],
     /// The deadline for the whole script.
@@ -61,6 +65,7 @@ impl<'s> ScriptRunner<'s> {
     /// Starts a script that must finish before `deadline`.
     pub fn new(script: &'s Script, now: Mono, deadline: Mono) -> ScriptRunner<'s> {
         ScriptRunner {
+            script: &script.steps,
             steps: &script.steps,
             deadline,
             step_started: now,
@@ -159,7 +164,7 @@ impl<'s> ScriptRunner<'s> {
         let match_end = find_match_end(&self.response, expect, searched);
         let rejected = find_rejected(&self.response, searched, self.mid_line, &expect.reject);
         if let Some(at) = rejected.filter(|at| match_end.is_none_or(|end| *at < end)) {
-            let text = format!("got {}, which is rejected", excerpt(&self.response[at..]));
+            let text = format!("got {}, which is rejected", excerpt(&self.redacted(at)));
             return Err(Failure { why: FailureKind::Mismatch, text });
         }
         if let Some(end @ 1..) = match_end {
@@ -184,14 +189,14 @@ impl<'s> ScriptRunner<'s> {
             || expect.start.iter().any(|pattern| pattern.starts_with(response))
             || self.http.may_be_interim();
         if !may_still_match {
-            return Err(self.mismatch(expect, &format!("got {}", excerpt(response))));
+            return Err(self.mismatch(expect, &format!("got {}", excerpt(&self.redacted(0)))));
         }
 
         if self.closed {
             if response.is_empty() {
                 return Err(unmet(expect, FailureKind::Closed, "the connection closed"));
             }
-            let outcome = format!("got {}, then the connection closed", excerpt(response));
+            let outcome = format!("got {}, then the connection closed", excerpt(&self.redacted(0)));
             return Err(self.mismatch(expect, &outcome));
         }
         if now < self.deadline {
@@ -206,13 +211,28 @@ impl<'s> ScriptRunner<'s> {
                 &format!("got nothing within {waited}"),
             ));
         }
-        Err(self.mismatch(expect, &format!("got {} within {waited}", excerpt(response))))
+        Err(self.mismatch(expect, &format!("got {} within {waited}", excerpt(&self.redacted(0)))))
+    }
+
+    /// Returns the response from offset `start` on, without the secrets that the script has sent.
+    fn redacted(&self, start: usize) -> Vec<u8> {
+        let mut redactor = Redactor::default();
+        for step in &self.script[..self.script.len() - self.steps.len()] {
+            match step {
+                Step::Send(bytes) if !is_preset_data(bytes) => {
+                    RequestPart::Send(bytes).add_to(&mut redactor);
+                }
+                _ => {}
+            }
+        }
+        redactor.redact_bytes(&self.response[start..])
     }
 
     /// Builds the failure for an unexpected response. HTTP and PostgreSQL errors get a
     /// protocol-specific message; for anything else, `outcome` describes what was received.
     fn mismatch(&self, expect: &Expect, outcome: &str) -> Failure {
-        match http_error(expect, &self.response).or_else(|| postgres_error(&self.response)) {
+        let response = self.redacted(0);
+        match http_error(expect, &response).or_else(|| postgres_error(&response)) {
             Some(text) => Failure { why: FailureKind::Mismatch, text },
             None => unmet(expect, FailureKind::Mismatch, outcome),
         }

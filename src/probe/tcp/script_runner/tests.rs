@@ -304,3 +304,13 @@ fn the_mysql_preset_fails_if_the_login_finds_no_free_connection() {
         assert_eq!(verdict == "up", is_up, "{verdict}");
     }
 }
+
+#[test]
+fn an_echo_of_a_hand_written_step_is_redacted() {
+    let login = vec![send("AUTH k3y7\r\n"), start(&["+OK"])];
+    let expected = r#"mismatch: expected "+OK", got "-ERR AUTH *** is wrong""#;
+    assert_eq!(verdict(login, &[("-ERR AUTH k3y7 is wrong", 1)]), expected);
+
+    let preset = vec![send("EHLO tcpmon.invalid\r\n"), start(&["250"])];
+    assert!(verdict(preset, &[("550 tcpmon.invalid", 1)]).contains("tcpmon.invalid"));
+}

@@ -1,0 +1,262 @@
+//! The definition of a secret. It decides which agents get a check, which headers follow a
+//! redirect, whether a fleet file is made private, and what is redacted.
+//!
+//! | part of a request | secrecy | redacted |
+//! |---|---|---|
+//! | a login | credential | the user name and the password |
+//! | the value of an environment variable | secret | all of it |
+//! | a header with a name such as `Authorization` or `X-Api-Key` | credential | the value and its words |
+//! | any other header, except those in [`is_plain_header`] | secret | the value and its words |
+//! | a request body | secret | its values, but not its keys |
+//! | a query string | possible | its values, but not its keys |
+//! | a hand-written `send` step | possible | everything but the commands |
+
+use super::Credentials;
+use crate::base::crypto::{base64_decode, base64_string};
+use crate::base::json::{self, Kind, Value};
+use crate::base::text::redact::{Redactor, is_secret_name};
+
+/// The headers whose literal values can't be secret, besides those that start with `Accept`.
+const PLAIN_HEADERS: [&str; 4] = ["user-agent", "content-type", "host", "cache-control"];
+/// Maximum length of an upper-case word that is taken for a protocol's command, such as `STARTTLS`.
+const COMMAND_BYTES_MAX: usize = 8;
+
+/// How likely it is that something is secret, in ascending order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub(crate) enum Secrecy {
+    #[default]
+    None,
+    /// It is redacted, but restricts nothing, because it is harmless in most checks.
+    Possible,
+    Secret,
+    /// A secret that is known to be a password or token.
+    Credential,
+}
+
+/// Something that a probe or a delivery sends to a server.
+#[derive(Clone, Copy)]
+pub(crate) enum RequestPart<'a> {
+    Login {
+        user: &'a str,
+        password: &'a str,
+    },
+    /// Text that comes from an environment variable.
+    Variable(&'a str),
+    Header {
+        name: &'a str,
+        value: &'a str,
+    },
+    Body(&'a str),
+    /// The path of a URL, with its query.
+    Path(&'a str),
+    /// The data of a hand-written `send` step.
+    Send(&'a [u8]),
+}
+
+impl RequestPart<'_> {
+    pub(crate) fn secrecy(self) -> Secrecy {
+        match self {
+            RequestPart::Login { .. } => Secrecy::Credential,
+            RequestPart::Header { name, .. } if is_plain_header(name) => Secrecy::None,
+            RequestPart::Header { name, .. } if is_secret_name(name) => Secrecy::Credential,
+            RequestPart::Header { .. } | RequestPart::Variable(_) | RequestPart::Body(_) => {
+                Secrecy::Secret
+            }
+            RequestPart::Path(path) if !path.contains('?') => Secrecy::None,
+            RequestPart::Path(_) | RequestPart::Send(_) => Secrecy::Possible,
+        }
+    }
+
+    /// Adds the secrets in this part to `redactor`.
+    pub(crate) fn add_to(self, redactor: &mut Redactor) {
+        match self {
+            RequestPart::Login { user, password } => {
+                // HTTP and SMTP send a login in these base64 forms.
+                let pairs = [format!("{user}:{password}"), format!("\0{user}\0{password}")];
+                for text in [user, password, &pairs[0], &pairs[1]] {
+                    redactor.add(&base64_string(text.as_bytes()));
+                }
+                redactor.add(user);
+                redactor.add(password);
+            }
+            RequestPart::Variable(value) => add_with_words(redactor, value),
+            RequestPart::Header { name, .. } if is_plain_header(name) => {}
+            RequestPart::Header { value, .. } => add_header_value(redactor, value),
+            RequestPart::Body(body) => add_body(redactor, body),
+            RequestPart::Path(path) => {
+                add_form_values(redactor, path.split_once('?').unwrap_or_default().1);
+            }
+            RequestPart::Send(bytes) => add_sent(redactor, &String::from_utf8_lossy(bytes)),
+        }
+    }
+}
+
+impl<'a> From<&'a Credentials> for RequestPart<'a> {
+    fn from(login: &'a Credentials) -> RequestPart<'a> {
+        RequestPart::Login { user: login.user.expose(), password: login.password.expose() }
+    }
+}
+
+/// Returns a redactor for the answers to a request that consists of `parts`.
+pub(crate) fn redactor_for<'a>(parts: impl IntoIterator<Item = RequestPart<'a>>) -> Redactor {
+    let mut redactor = Redactor::default();
+    for part in parts {
+        part.add_to(&mut redactor);
+    }
+    redactor
+}
+
+/// Returns whether a literal value of this header can't be secret.
+pub(crate) fn is_plain_header(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    name == "accept" || name.starts_with("accept-") || PLAIN_HEADERS.contains(&name.as_str())
+}
+
+fn add_header_value(redactor: &mut Redactor, value: &str) {
+    add_with_words(redactor, value);
+    let Some(encoded) = value.strip_prefix("Basic ") else { return };
+    let mut decoded = Vec::new();
+    base64_decode(encoded.as_bytes(), &mut decoded);
+    if let Some((user, password)) = String::from_utf8_lossy(&decoded).split_once(':') {
+        RequestPart::Login { user, password }.add_to(redactor);
+    }
+}
+
+/// Adds a value and each of its words, since a server that splits `tenant/key` may repeat a key
+/// that is too short to be recognized as a run of the whole value.
+fn add_with_words(redactor: &mut Redactor, value: &str) {
+    redactor.add(value);
+    value.split([' ', ',', ';', '=', '"', ':', '/']).for_each(|word| redactor.add(word));
+}
+
+/// Adds the values in a JSON, XML or form body. Any other body is secret as a whole.
+fn add_body(redactor: &mut Redactor, body: &str) {
+    let body = body.trim();
+    if let Ok(document) = json::parse(body.as_bytes()) {
+        add_json_values(redactor, document);
+    } else if body.starts_with('<') {
+        for element in body.split('<') {
+            let (tag, content) = element.split_once('>').unwrap_or(("", element));
+            add_quoted(redactor, tag);
+            redactor.add(content.trim());
+            redactor.add(tag.strip_prefix("![CDATA[").unwrap_or_default().trim_end_matches(']'));
+        }
+    } else if body.contains('=') && !body.contains(char::is_whitespace) {
+        add_form_values(redactor, body);
+    } else {
+        add_with_words(redactor, &body.replace(['\r', '\n'], " "));
+    }
+}
+
+fn add_json_values(redactor: &mut Redactor, value: Value<'_>) {
+    match value.kind() {
+        Kind::String(text) => {
+            redactor.add(&text);
+            // A string may hold a query with its own strings, as in GraphQL.
+            add_quoted(redactor, &text);
+        }
+        Kind::Number(digits) => redactor.add(digits),
+        Kind::Array => value.each_item(|item| add_json_values(redactor, item)),
+        Kind::Object => value.each_member(|member| add_json_values(redactor, member.value)),
+        _ => {}
+    }
+}
+
+fn add_quoted(redactor: &mut Redactor, text: &str) {
+    text.split(['"', '\'']).skip(1).step_by(2).for_each(|quoted| redactor.add(quoted));
+}
+
+/// Adds the values in `a=1&b=2`. A parameter without a value may itself be a token, and so may one
+/// that ends in the padding of base64.
+fn add_form_values(redactor: &mut Redactor, form: &str) {
+    for parameter in form.split('&') {
+        match parameter.split_once('=') {
+            Some((_, value)) if !matches!(value, "" | "=") => redactor.add(value),
+            _ => redactor.add(parameter),
+        }
+    }
+}
+
+/// Adds the secrets in the data of a `send` step. An HTTP request is treated like an HTTP check.
+fn add_sent(redactor: &mut Redactor, text: &str) {
+    let (head, body) = text.split_once("\r\n\r\n").unwrap_or((text, ""));
+    let mut lines = head.lines();
+    if let Some((start, _)) = lines.next().and_then(|line| line.rsplit_once(" HTTP/1.")) {
+        RequestPart::Path(start).add_to(redactor);
+        for line in lines.filter(|line| *line != "Connection: close") {
+            let (name, value) = line.split_once(':').unwrap_or(("", line));
+            RequestPart::Header { name, value: value.trim() }.add_to(redactor);
+        }
+        return add_body(redactor, body);
+    }
+
+    // Binary protocols have their text between bytes that aren't printable.
+    for line in text.split(|char: char| char.is_control() || char == char::REPLACEMENT_CHARACTER) {
+        let (first_word, arguments) = line.split_once(' ').unwrap_or((line, ""));
+        let is_command = first_word.len() <= COMMAND_BYTES_MAX
+            && first_word.bytes().all(|byte| byte.is_ascii_uppercase());
+        if line.starts_with(['{', '<']) {
+            add_body(redactor, line);
+        } else {
+            add_with_words(redactor, if is_command { arguments } else { line });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RequestPart::*;
+    use super::*;
+
+    fn header(name: &str) -> RequestPart<'_> {
+        Header { name, value: "tenant/k3y7" }
+    }
+
+    #[test]
+    fn each_part_has_its_secrecy() {
+        for (index, (part, expected)) in [
+            (Login { user: "me", password: "" }, Secrecy::Credential),
+            (header("x-api-KEY"), Secrecy::Credential),
+            (header("X-Tenant"), Secrecy::Secret),
+            (header("Acceptance"), Secrecy::Secret),
+            (header("Accept-Language"), Secrecy::None),
+            (header("HOST"), Secrecy::None),
+            (Variable("1"), Secrecy::Secret),
+            (Body("{}"), Secrecy::Secret),
+            (Path("/a?b"), Secrecy::Possible),
+            (Path("/a"), Secrecy::None),
+            (Send(b"PING"), Secrecy::Possible),
+        ]
+        .into_iter()
+        .enumerate()
+        {
+            assert_eq!(part.secrecy(), expected, "row {index}");
+        }
+    }
+
+    #[test]
+    fn values_are_redacted_and_keys_stay_readable() {
+        let request = b"GET /page?id=k3y7 HTTP/1.1\r\nHost: shop\r\nX-Id: t0ken\r\n\r\n";
+        for (part, text, expected) in [
+            (Login { user: "anna", password: "k3y7" }, "anna k3y7 YW5uYTprM3k3", "*** *** ***"),
+            (Header { name: "A", value: "Basic YW5uYTprM3k3" }, "bad k3y7", "bad ***"),
+            (header("X-Id"), "unknown key k3y7", "unknown key ***"),
+            (header("User-Agent"), "unknown k3y7", "unknown k3y7"),
+            (
+                Body(r#"{"status":["k3y7",4471,true]}"#),
+                "status k3y7 4471 true",
+                "status *** *** true",
+            ),
+            (Body(r#"{"q":"login(pin:\"k3y7\")"}"#), "login: k3y7", "login: ***"),
+            (Body("status=k3y7&name=a%2Fb%2F"), "status k3y7 a/b/", "status *** ***"),
+            (Body("<login id='t0ken'>k3y7</login>"), "login t0ken k3y7", "login *** ***"),
+            (Body("anna\nk3y7"), "bad k3y7", "bad ***"),
+            (Path("/health?token=k3y7&t0ken"), "/health?token=k3y7&t0ken", "/health?token=***&***"),
+            (Send(b"AUTH anna k3y7\r\nPING\r\n"), "AUTH k3y7, PING", "AUTH ***, PING"),
+            (Send(b"\x10\xff\x04k3y7\x00"), "bad k3y7", "bad ***"),
+            (Send(request), "HTTP/1.1 shop/page k3y7 t0ken", "HTTP/1.1 shop/page *** ***"),
+        ] {
+            assert_eq!(redactor_for([part]).redact(text), expected);
+        }
+    }
+}
