@@ -205,6 +205,11 @@ mod tests {
         pub fn of_test_for_all() -> Access {
             Access { is_public: true, ..Access::of_test() }
         }
+
+        /// Shows everyone the public page, and everything to clients with the token in `file`.
+        pub fn of_test_with_login(file: PathBuf) -> Access {
+            Access { token_file: Some(file), ..Access::of_test_for_all() }
+        }
     }
 
     const RIGHT: &str = "Bearer 0123456789abcdef";

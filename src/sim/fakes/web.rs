@@ -17,3 +17,16 @@ pub(super) fn ask(web: &Arc<Web>, path: &str) -> String {
         Err(reply) => panic!("{path}: {}", String::from_utf8_lossy(&reply.body)),
     }
 }
+
+/// Returns the response to a request for `path` with a bearer token, even if it is an error.
+pub(super) fn ask_with_token(web: &Arc<Web>, path: &str, token: Option<&str>) -> Reply {
+    let header = token.map_or(String::new(), |token| format!("Authorization: Bearer {token}\r\n"));
+    let request =
+        format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\n{header}\r\n");
+    let request = Request::parse(request.as_bytes()).unwrap();
+    match answer(web, &request) {
+        Ok(Answer::Whole(reply)) => reply,
+        Ok(Answer::Events(_)) => panic!("{path}: events"),
+        Err(reply) => page::error_page(web, &request, reply),
+    }
+}
