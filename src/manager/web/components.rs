@@ -4,15 +4,16 @@
 //! While there is less than about two days of history, most hourly bars would be empty, so the
 //! table shows one bar per recent probe instead.
 //!
-//! All text is escaped. Public views omit any text that could contain an address or an agent's
+//! Public views omit any text that could contain an address or an agent's
 //! name.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::View;
-use super::page::{Page, element};
-use crate::base::text::{escape_html, truncate};
+use super::page::Page;
+use crate::base::html::{Html, ToHtml, element, html};
+use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
 use crate::base::units::pluralize;
 use crate::manager::board::{
@@ -43,22 +44,22 @@ const PROBE_PITCH: usize = 12;
 const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
-pub fn list_or_message(css_class: &str, items: String, if_empty: &str) -> String {
+pub fn list_or_message(css_class: &str, items: Html, if_empty: &str) -> Html {
     if items.is_empty() {
         return element("p", if_empty);
     }
-    element(&format!("ul class=\"{css_class}\""), &items)
+    html!("<ul class=\"{}\">{}</ul>", css_class, items)
 }
 
 /// Formats an HTML list item that shows what an entry is about (`subject`), its time and a short
 /// description.
-pub fn list_item(class: StateClass, subject: &str, time: &str, text: &str) -> String {
-    format!("<li class=\"{class}\">{subject}{time}<span>{text}</span></li>")
+pub fn list_item(class: StateClass, subject: Html, time: Html, text: impl ToHtml) -> Html {
+    html!("<li class=\"{}\">{}{}<span>{}</span></li>", class, subject, time, text)
 }
 
 /// Formats a target's state. Unless the target is up, this includes how long it has been in that
 /// state.
-fn state_label(view: &View, status: &TargetStatus<'_>) -> String {
+fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     if let Some(cause) = status.muted {
         return element("b", if cause == Cause::Maintenance { "Maintenance" } else { "Silenced" });
     }
@@ -70,23 +71,23 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> String {
         State::Stale => "No data",
         State::Unknown if status.is_waiting => "Waiting",
         State::Unknown => "Unknown",
-        State::Up => return "Up".to_string(),
+        State::Up => return html!("Up"),
     };
     match status.since {
         Some(since) if status.state != State::Up => {
-            format!("<b>{word} {}</b>", format_elapsed(view.now.since(since)))
+            html!("<b>{} {}</b>", word, format_elapsed(view.now.since(since)))
         }
-        _ => format!("<b>{word}</b>"),
+        _ => html!("<b>{}</b>", word),
     }
 }
 
 /// Returns the HTML notes on a target's failure and certificate. Empty in public views.
-pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> String {
+pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
     if view.is_public() {
-        return String::new();
+        return Html::default();
     }
     let Some(target) = view.find(status.name.as_str()) else {
-        return String::new();
+        return Html::default();
     };
 
     let mut parts = vec![notes(status, &view.agents, view.now, &view.zone)];
@@ -99,7 +100,7 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> String {
     parts.retain(|part| !part.is_empty());
 
     let notes = parts.join(", ");
-    let notes = escape_html(truncate(&notes, TEXT_LEN_MAX));
+    let notes = Html::text(truncate(&notes, TEXT_LEN_MAX));
     let is_warning = class(status) == StateClass::Up && !notes.is_empty();
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
@@ -144,7 +145,7 @@ pub fn format_window(days: u64, age: Duration) -> String {
 
 /// Formats a time as `03:31 CET`, `Wed 23:31 CET` or `12 Dec 14:02 CET`, using the shortest form
 /// that is unambiguous at `now`. The tooltip shows the full time.
-pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> String {
+pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> Html {
     const WEEKDAY_IS_CLEAR_FOR: Duration = Duration::from_secs(5 * 86_400);
 
     let time = zone.local(at);
@@ -156,7 +157,7 @@ pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> String {
     } else {
         format!("{} {}", date.day_and_month(), time.minute())
     };
-    format!("<time title=\"{time}\">{text}</time>")
+    html!("<time title=\"{}\">{}</time>", time, text)
 }
 
 /// Formats a latency in milliseconds: `34`, `2.6`, `0.08`.
@@ -171,11 +172,11 @@ pub fn format_ms(us: Option<u64>) -> String {
 }
 
 /// Formats an uptime such as `99.95%`. Empty if there are no results.
-pub fn format_uptime(uptime: &Uptime) -> String {
+pub fn format_uptime(uptime: &Uptime) -> Html {
     match uptime.share().hundredths() {
-        None => String::new(),
-        Some(10_000) => "<i>100%</i>".to_string(),
-        Some(part) => format!("{}%", percent(part)),
+        None => Html::default(),
+        Some(10_000) => html!("<i>100%</i>"),
+        Some(part) => html!("{}%", percent(part)),
     }
 }
 
@@ -220,7 +221,7 @@ impl BarStyle {
 /// Draws one uptime bar per hour or day. The first `empty_count` bars are drawn empty, because they
 /// predate the history. If `is_down` is set, the last bar is drawn as down to show the ongoing
 /// outage.
-fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) -> String {
+fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) -> Html {
     let mut styles: Vec<BarStyle> = bars.iter().map(BarStyle::from_bar).collect();
     styles[..empty_count.min(bars.len())].fill(BarStyle::Empty);
     if is_down {
@@ -232,9 +233,9 @@ fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) 
 }
 
 /// Draws one bar per recent probe. This replaces the uptime bars while there is little history.
-fn probe_strip(recent: &[CompactLatency]) -> String {
+fn probe_strip(recent: &[CompactLatency]) -> Html {
     if recent.is_empty() {
-        return String::new();
+        return Html::default();
     }
     let latest = &recent[recent.len().saturating_sub(PROBE_BARS)..];
     let mut styles = vec![BarStyle::Empty; PROBE_BARS - latest.len()];
@@ -246,7 +247,7 @@ fn probe_strip(recent: &[CompactLatency]) -> String {
 
 /// Draws bars `pitch` pixels apart, with one dashed path per style. `unit` names what one bar
 /// represents, for screen readers.
-fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
+fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> Html {
     let mut paths = BTreeMap::<BarStyle, String>::new();
     let mut x = 0;
     for run in styles.chunk_by(|a, b| a == b) {
@@ -258,17 +259,18 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
     // Adjacent bars are drawn as one dashed SVG line, with one dash per bar. The style sheet's dash
     // pattern fits hourly and daily bars. Override it for bars that each show a single probe,
     // because they are spaced differently.
-    let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
-    let mut content = String::new();
+    let dashes =
+        if pitch == HISTORY_PITCH { html!("") } else { html!(" stroke-dasharray=\"11 1\"") };
+    let mut content = Html::default();
     for (style, data) in paths {
-        content += &format!("<path class=\"{}\"{dashes} d=\"{data}\"/>", style.css_class());
+        content += html!("<path class=\"{}\"{} d=\"{}\"/>", style.css_class(), dashes, data);
     }
 
     let failed_count =
         styles.iter().filter(|style| matches!(style, BarStyle::Partial | BarStyle::Down)).count();
     let failed =
         if failed_count == 0 { format!("no {unit}s") } else { pluralize(failed_count, unit) };
-    format!("<svg role=\"img\" aria-label=\"{failed} with failures\">{content}</svg>")
+    html!("<svg role=\"img\" aria-label=\"{} with failures\">{}</svg>", failed, content)
 }
 
 /// The opening tags and the header row of a table of targets or agents.
@@ -336,27 +338,30 @@ impl<'v> Table<'v> {
     /// Formats the column headings. `first` is the heading of the name column, and `bars` is the
     /// heading of the uptime bars. Until enough history has been recorded, the bars show individual
     /// probes, and a fixed heading is used instead of `bars`.
-    pub fn column_headings(&self, first: &str, bars: &str) -> String {
+    pub fn column_headings(&self, first: Html, mut bars: Html) -> Html {
         let window = format_window(30, self.age);
         let mut day_heading = "uptime 24 h";
-        let mut month_heading = window.clone();
-        let mut bars = bars.to_string();
+        let mut month_heading = Html::text(&window);
         if self.has_short_history() {
             day_heading = "";
             month_heading =
-                format!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
-            bars = format!("<i>{PROBE_BARS} </i>probes");
+                html!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
+            bars = html!("<i>{} </i>probes", PROBE_BARS);
         }
-        format!(
-            "<div class=\"bar\">{first}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{day_heading}</span><span>{month_heading}</span><p><span>{bars}</span><span>now</span></p></div>"
+        html!(
+            "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{}</span><span>{}</span><p><span>{}</span><span>now</span></p></div>",
+            first,
+            day_heading,
+            month_heading,
+            bars
         )
     }
 
     /// Formats the uptime cells for the last day and the last month. The day's cell stays empty
     /// until about two days of history have been recorded.
-    pub fn uptime_cells(&self, summary: &UptimeSummary) -> [String; 2] {
+    pub fn uptime_cells(&self, summary: &UptimeSummary) -> [Html; 2] {
         let day =
-            if self.has_short_history() { String::new() } else { format_uptime(&summary.day) };
+            if self.has_short_history() { Html::default() } else { format_uptime(&summary.day) };
         [day, format_uptime(&summary.month)]
     }
 
@@ -366,9 +371,9 @@ impl<'v> Table<'v> {
         &self,
         summary: &UptimeSummary,
         targets: impl Iterator<Item = &'n Name>,
-    ) -> String {
+    ) -> Html {
         if self.has_short_history() {
-            return String::new();
+            return Html::default();
         }
         let mut totals = vec![Bar::default(); BARS];
         for target in targets {
@@ -394,12 +399,12 @@ impl<'v> Table<'v> {
     }
 
     /// Adds a table row for a target. If `agent_row` is set, the row shows only that agent's
-    /// results. `heading` is the HTML of the first cell.
+    /// results.  `heading` is the content of the first cell.
     pub fn add_row(
         &self,
         page: &mut Page,
         id: &str,
-        heading: String,
+        heading: Html,
         status: &TargetStatus<'_>,
         agent_row: Option<&RowStatus>,
     ) {
@@ -429,9 +434,9 @@ impl<'v> Table<'v> {
         let cells = [
             ("th scope=\"row\" class=\"i\"", heading),
             ("td", state_label(self.view, status)),
-            ("td", format_ms(current_us)),
-            ("td", format_ms(status.latest.p50_us)),
-            ("td", format_ms(status.latest.p95_us)),
+            ("td", Html::text(format_ms(current_us))),
+            ("td", Html::text(format_ms(status.latest.p50_us))),
+            ("td", Html::text(format_ms(status.latest.p95_us))),
             ("td", day),
             ("td", month),
             ("td class=\"g\"", strip),
@@ -442,10 +447,10 @@ impl<'v> Table<'v> {
 
     /// Formats the line below a target's table row: the address, the failure reason and a link to
     /// silence the target.
-    fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> String {
+    fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> Html {
         let mut parts = Vec::new();
         if has_address && !self.view.is_public() && class(status) <= StateClass::Slow {
-            parts.push(escape_html(&status.address.to_string()));
+            parts.push(Html::text(status.address));
         }
         parts.push(notes_html(self.view, status));
 
@@ -453,22 +458,25 @@ impl<'v> Table<'v> {
             parts.extend(silence_link(status));
         }
 
-        parts.retain(|part| !part.is_empty());
-        parts.join(" · ")
+        Html::join(parts, " · ")
     }
 }
 
 /// Formats a link that silences a down target, or that lifts an existing silence. Returns `None` if
 /// neither action applies.
-fn silence_link(status: &TargetStatus<'_>) -> Option<String> {
+fn silence_link(status: &TargetStatus<'_>) -> Option<Html> {
     let (duration, label) = match status.muted {
         Some(Cause::Silence) => ("", "Lift the silence"),
         None if status.state == State::Down => ("up", "Silence until it is up"),
         _ => return None,
     };
     let name = status.name;
-    Some(format!(
-        "<a href=\"target/{name}#s\" data-target=\"{name}\" data-for=\"{duration}\">{label}</a> <small></small>"
+    Some(html!(
+        "<a href=\"target/{}#s\" data-target=\"{}\" data-for=\"{}\">{}</a> <small></small>",
+        name,
+        name,
+        duration,
+        label
     ))
 }
 
@@ -500,7 +508,10 @@ mod tests {
         ] {
             let at = parse_utc("2026-12-05T14:02Z").unwrap();
             let shown = time_element(at, parse_utc(now).unwrap(), &tokyo);
-            assert_eq!(shown, format!("<time title=\"2026-12-05 23:02:00 JST\">{text}</time>"));
+            assert_eq!(
+                shown.into_string(),
+                format!("<time title=\"2026-12-05 23:02:00 JST\">{text}</time>")
+            );
         }
         let us = [0, 82, 994, 995, 2_649, 9_949, 9_950, 34_499];
         let shown = ["0.00", "0.08", "0.99", "1.0", "2.6", "9.9", "10", "34"];
@@ -516,7 +527,7 @@ mod tests {
         };
         let good = vec![mark(100, 0, 0, 0); 90];
         assert_eq!(
-            history_strip(&good, 0, Series::Hours, false),
+            history_strip(&good, 0, Series::Hours, false).into_string(),
             "<svg role=\"img\" aria-label=\"no hours with failures\"><path class=\"u\" d=\"M0 10h360\"/></svg>"
         );
         // Not known, though probes failed; lost ones without an outage; in maintenance; a short outage.
@@ -528,13 +539,13 @@ mod tests {
             mark(100, 10, 0, 10),
         ];
         assert_eq!(
-            history_strip(&mixed, 0, Series::Days, true),
+            history_strip(&mixed, 0, Series::Days, true).into_string(),
             "<svg role=\"img\" aria-label=\"2 days with failures\"><path class=\"d\" d=\"M16 10h4\"/>\
              <path class=\"m\" d=\"M12 10h4\"/><path class=\"p\" d=\"M4 10h4\"/>\
              <path class=\"u\" d=\"M8 10h4\"/><path class=\"x\" d=\"M0 10h4\"/></svg>"
         );
         let [all, most, none] = [(100, 0), (100_000, 1), (0, 0)]
-            .map(|(known, down)| format_uptime(&mark(known, down, 0, 0).uptime));
+            .map(|(known, down)| format_uptime(&mark(known, down, 0, 0).uptime).into_string());
         assert_eq!([&*all, &*most, &*none], ["<i>100%</i>", "99.99%", ""]);
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::View;
 use super::components::format_ms;
+use crate::base::html::{Html, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::{LocalTime, Zone};
 use crate::manager::board::{RowStatus, State, TargetStatus};
@@ -94,7 +95,7 @@ pub fn render(
     range: Series,
     since: Wall,
     outages: &[Outage],
-) -> String {
+) -> Html {
     let time_axis = TimeAxis::new(range, since, view.now);
     let target = view.fleet_name(status.name);
     let rows = &status.rows[..status.rows.len().min(LINES_MAX)];
@@ -118,19 +119,18 @@ pub fn render(
     // don't indicate a gap, because probes may be more than one bucket apart.
     let interval = status.rows.iter().map(|row| row.interval).max().unwrap_or_default();
     let gap_max = (interval.as_millis() as u64 / time_axis.bucket_ms) as usize;
-    let mut paths = String::new();
+    let mut paths = Html::default();
     for (index, line) in lines.iter().enumerate() {
         let data = path_data(line, gap_max, |us| latency_axis.y(us));
-        paths += &format!("<path class=\"a{}\" d=\"{data}\"/>", index % COLOURS);
+        paths += html!("<path class=\"a{}\" d=\"{}\"/>", index % COLOURS, data);
     }
 
-    let bands: String =
-        outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
+    let bands: Html = outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
     let mut labels = time_labels(&time_axis, &view.zone);
     if !view.is_public() {
-        labels += &line_labels(rows, &lines, &latency_axis);
+        labels += line_labels(rows, &lines, &latency_axis);
     }
-    format!(
+    html!(
         include_str!("chart.svg"),
         range = range,
         width = time_axis.width,
@@ -165,7 +165,7 @@ fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64
 }
 
 /// Draws an outage as a band, or returns `None` if it is outside the chart.
-fn outage_band(outage: &Outage, axis: &TimeAxis) -> Option<String> {
+fn outage_band(outage: &Outage, axis: &TimeAxis) -> Option<Html> {
     let left = axis.x(outage.from);
     let right = axis.x(outage.until.unwrap_or(axis.until));
     if right <= axis.x(axis.from) || left >= axis.x(axis.until) {
@@ -173,7 +173,12 @@ fn outage_band(outage: &Outage, axis: &TimeAxis) -> Option<String> {
     }
     // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
     let width = (right - left).max(axis.width as f64 / 600.0);
-    Some(format!("<rect x=\"{left:.2}\" width=\"{width:.2}\" height=\"{HEIGHT}\"/>"))
+    Some(html!(
+        "<rect x=\"{}\" width=\"{}\" height=\"{}\"/>",
+        format_args!("{left:.2}"),
+        format_args!("{width:.2}"),
+        HEIGHT
+    ))
 }
 
 /// Builds an SVG path, with a gap wherever more than `gap_max` consecutive buckets have no latency.
@@ -208,7 +213,7 @@ struct LineLabel {
 }
 
 /// Labels the end of each plotted line with the agent's name and latency.
-fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> String {
+fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> Html {
     let mut labels = Vec::new();
     for (line_index, (row, line)) in rows.iter().zip(lines).enumerate() {
         let last_us = line.iter().copied().rfind(|us| *us > 0);
@@ -226,14 +231,16 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> S
     labels.sort();
 
     // Move labels down where they would overlap.
-    let mut out = String::new();
+    let mut out = Html::default();
     let mut min_y = 0;
     for label in labels {
         let y = label.y.max(min_y);
         min_y = y + LABEL_SPACING;
         let colour = label.line_index % COLOURS;
-        out += &format!(
-            "<text class=\"a{colour}\" x=\"100%\" dx=\"8\" y=\"{y}\">{}</text>",
+        out += html!(
+            "<text class=\"a{}\" x=\"100%\" dx=\"8\" y=\"{}\">{}</text>",
+            colour,
+            y,
             label.text
         );
     }
@@ -275,7 +282,7 @@ fn time_step(span_ms: u64) -> (u64, TimeFormat) {
 }
 
 /// Draws the labels of the time axis, at round local times.
-fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
+fn time_labels(axis: &TimeAxis, zone: &Zone) -> Html {
     let span_ms = axis.until.0 - axis.from.0;
     let (step_ms, format) = time_step(span_ms);
     // Leave a margin on the left, so that the first label isn't clipped.
@@ -283,7 +290,7 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     let [first, last] =
         [earliest, axis.until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
 
-    let mut out = String::new();
+    let mut out = Html::default();
     for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
         let at = zone.to_utc(Wall(step * step_ms));
         if at < earliest {
@@ -294,9 +301,11 @@ fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
         }
         let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;
         // Mark every second label, so that the style sheet can hide it on narrow screens.
-        let class = if index % 2 == 1 { " class=\"o\"" } else { "" };
-        out += &format!(
-            "<text{class} x=\"{x:.1}%\" y=\"204\" text-anchor=\"middle\">{}</text>",
+        let class = if index % 2 == 1 { html!(" class=\"o\"") } else { html!("") };
+        out += html!(
+            "<text{} x=\"{}%\" y=\"204\" text-anchor=\"middle\">{}</text>",
+            class,
+            format_args!("{x:.1}"),
             format.label(zone.local(at))
         );
     }

@@ -9,7 +9,8 @@ use super::components::{format_elapsed, seen_by};
 use super::public_names::DisplayNames;
 use super::{Result, View, Web};
 use crate::base::crypto::sha256;
-use crate::base::text::{escape_html, hex};
+use crate::base::html::{Html, html};
+use crate::base::text::hex;
 use crate::base::units::timestamp;
 use crate::manager::history::window::Outage;
 use crate::model::config::Selection;
@@ -87,19 +88,20 @@ fn feed_xml(
     since: Wall,
 ) -> String {
     let updated = outages.iter().map(last_changed).max().unwrap_or(since);
-    let entries: String = outages.iter().map(|outage| entry_xml(manager, outage, names)).collect();
-    format!(
+    let entries: Html = outages.iter().map(|outage| entry_xml(manager, outage, names)).collect();
+    html!(
         include_str!("feed.xml"),
         id = uuid_urn(&manager.to_string()),
-        title = escape_xml(title),
+        title = title,
         updated = timestamp(updated),
-        entries = entries,
+        entries = entries
     )
+    .into_string()
 }
 
 /// Formats an outage as an Atom entry. The entry's ID is derived from the manager's ID, the
 /// target's public name and the outage's start, so it doesn't change when the outage ends.
-fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
+fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> Html {
     let Outage { target, from, agents, .. } = outage;
     let public_name = names.public_names.get(target).unwrap_or(target);
     let state = match outage.until {
@@ -114,14 +116,14 @@ fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
         summary.push(cause.text.clone());
     }
 
-    format!(
+    html!(
         include_str!("entry.xml"),
         id = uuid_urn(&format!("{manager} {public_name} {}", from.0)),
         state = state,
         target = target,
         from = timestamp(*from),
         updated = timestamp(last_changed(outage)),
-        summary = escape_xml(&summary.join(": ")),
+        summary = summary.join(": "),
     )
 }
 
@@ -138,12 +140,6 @@ fn uuid_urn(text: &str) -> String {
     let digits = hex::encode(&bytes[..16]);
     let [a, b, c, d, e] = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
     format!("urn:uuid:{a}-{b}-{c}-{d}-{e}")
-}
-
-/// Escapes text for XML. U+FFFE and U+FFFF are allowed in HTML but not in XML (XML 1.0, section
-/// 2.2), so they are replaced with U+FFFD.
-fn escape_xml(text: &str) -> String {
-    escape_html(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use std::time::Duration;
 use super::query::Query;
 use super::{Result, View, Web};
 use crate::base::crypto::{base64_string, sha256};
+use crate::base::html::{Html, element, html};
 use crate::base::json::Field;
-use crate::base::text::escape_html;
 
 use crate::manager::display::locations::StateClass;
 use crate::net::http::access::Grant;
@@ -45,10 +45,10 @@ pub fn hash_source(text: &str) -> String {
 /// The rendered content of a page, without the surrounding document.
 #[derive(Debug, Default)]
 pub struct Page {
-    title: String,
+    title: Html,
     /// The overall status that the page reports, which sets the icon's colour.
     class: Option<StateClass>,
-    pub html: String,
+    pub html: Html,
     cells: Cells,
 }
 
@@ -63,14 +63,13 @@ impl Page {
     pub fn add_verdict(
         &mut self,
         class: StateClass,
-        heading: &str,
-        beside: (&str, String),
-        below: String,
+        heading: Html,
+        beside: (&'static str, Html),
+        below: Html,
     ) {
-        self.title = strip_tags(heading);
+        self.title = heading.without_tags();
         self.class = Some(class);
-        let children =
-            [("h2 aria-live=\"polite\"", heading.to_string()), beside, ("section", below)];
+        let children = [("h2 aria-live=\"polite\"", heading), beside, ("section", below)];
         self.add_live_element("v", &format!("v {class}"), "section", &children);
     }
 
@@ -80,21 +79,17 @@ impl Page {
         &mut self,
         id: &str,
         class: &str,
-        tag: &str,
-        children: &[(&str, String)],
+        tag: &'static str,
+        children: &[(&'static str, Html)],
     ) {
         self.cells.insert((id.to_string(), 0), class.to_string());
-        let mut inner_html = String::new();
+        let mut inner_html = Html::default();
         for (index, (child_tag, content)) in (1..).zip(children) {
-            inner_html += &element(child_tag, content);
-            self.cells.insert((id.to_string(), index), content.clone());
+            inner_html += element(child_tag, content);
+            self.cells.insert((id.to_string(), index), content.clone().into_string());
         }
-        self.html += &element(&format!("{tag} id=\"{id}\" class=\"{class}\""), &inner_html);
+        self.html += html!("<{} id=\"{}\" class=\"{}\">{}</{}>", tag, id, class, inner_html, tag);
     }
-}
-
-fn strip_tags(markup: &str) -> String {
-    markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect()
 }
 
 /// Renders the status page or a target's page as a complete document.
@@ -111,36 +106,36 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
     } else {
         &[]
     };
-    let mut links = String::new();
+    let mut links = Html::default();
     for (path, text) in footer_links {
-        links += &format!(" · <a href=\"{root}{path}\">{text}</a>");
+        links += html!(" · <a href=\"{}{}\">{}</a>", root, path, text);
     }
 
     let now = view.zone.local(view.now);
-    let text = format!(
+    let text = html!(
         include_str!("page.html"),
         title = page.title,
         root = root,
-        name = escape_html(view.names.fleet.page.title.as_deref().unwrap_or("tcpmon")),
+        name = view.names.fleet.page.title.as_deref().unwrap_or("tcpmon"),
         colour = match page.class {
             Some(StateClass::Down) => "d93a2e",
             Some(StateClass::Slow) => "cc8400",
             Some(StateClass::Up) => "38a272",
             _ => "5d6571",
         },
-        style = STYLE,
+        style = Html::literal(STYLE),
         note = match &query.target {
-            Some(_) => "<a href=\"../\">All targets</a>".to_string(),
-            None => escape_html(&view.names.fleet.page.note),
+            Some(_) => html!("<a href=\"../\">All targets</a>"),
+            None => Html::text(&view.names.fleet.page.note),
         },
         clock = now.minute(),
         offset_s = now.offset_s(),
         zone_label = now.zone_label(),
-        zone = escape_html(view.zone.name()),
+        zone = view.zone.name(),
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
         links = links,
-        script = SCRIPT,
+        script = Html::literal(SCRIPT),
     );
     Ok(with_html(Reply::new(HTML, ""), text))
 }
@@ -160,30 +155,33 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
             let has_token = request.header("authorization").is_some();
             let heading = if has_token { "Wrong token" } else { "This page needs a token" };
             let mut links =
-                "<a href=\"\">Try again</a>: any user name, and the token as the password"
-                    .to_string();
+                html!("<a href=\"\">Try again</a>: any user name, and the token as the password");
             if web.access.is_public {
-                links += &format!(" · <a href=\"{root}\">Public page</a>");
+                links += html!(" · <a href=\"{}\">Public page</a>", root);
             }
             (heading.to_string(), links)
         }
         404 => {
             let heading = match request.path.strip_prefix("/target/") {
-                Some(name) => format!("No target is named {}", escape_html(name)),
+                Some(name) => format!("No target is named {name}"),
                 None => "There is nothing here".to_string(),
             };
-            (heading, format!("<a href=\"{root}\">All targets</a>"))
+            (heading, html!("<a href=\"{}\">All targets</a>", root))
         }
         _ => return reply,
     };
-    let text =
-        format!(include_str!("dead_end.html"), heading = heading, style = STYLE, links = links);
+    let text = html!(
+        include_str!("dead_end.html"),
+        heading = heading,
+        style = Html::literal(STYLE),
+        links = links
+    );
     with_html(reply, text)
 }
 
 /// Sets the body of `reply` to an HTML document, and adds the security headers.
-fn with_html(reply: Reply, text: String) -> Reply {
-    with_policy(reply.with_body(HTML, text), &POLICY)
+fn with_html(reply: Reply, document: Html) -> Reply {
+    with_policy(reply.with_body(HTML, document.into_string()), &POLICY)
 }
 
 /// Adds a content security policy to `reply`, and forbids framing.
@@ -232,12 +230,6 @@ fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
     changes
 }
 
-/// Formats an HTML element. `tag` may include attributes.
-pub fn element(tag: &str, content: &str) -> String {
-    let name = tag.split(' ').next().unwrap_or_default();
-    format!("<{tag}>{content}</{name}>")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -247,7 +239,7 @@ mod tests {
         let page = |rows: &[(&str, &str)]| {
             let mut page = Page::default();
             for (id, latency) in rows {
-                page.add_live_element(id, "up", "tr", &[("td", latency.to_string())]);
+                page.add_live_element(id, "up", "tr", &[("td", Html::text(latency))]);
             }
             page.cells
         };

@@ -2,6 +2,7 @@
 //! link.
 
 use super::{ListedTarget, View};
+use crate::base::html::{Html, ToHtml, html};
 use crate::manager::display::locations::StateClass;
 use crate::model::stats::charts::Series;
 use crate::net::http::request::{Request, percent_encode};
@@ -41,13 +42,19 @@ impl Query {
 
     /// Returns an HTML link to page number `page` that keeps the current filters. `by` selects the
     /// period that each uptime bar covers, and `text` is the link text.
-    pub fn link(&self, page: usize, by: Series, text: &str) -> String {
+    pub fn link(&self, page: usize, by: Series, text: impl ToHtml) -> Html {
         let is_current = page == self.page && by == self.by;
-        let current = if is_current { " aria-current=\"true\"" } else { "" };
+        let current = if is_current { html!(" aria-current=\"true\"") } else { html!("") };
         let search = percent_encode(&self.search);
         let state = self.state.map_or("", StateClass::as_str);
-        format!(
-            "<a href=\"?by={by}&amp;page={page}&amp;state={state}&amp;q={search}\"{current}>{text}</a>"
+        html!(
+            "<a href=\"?by={}&amp;page={}&amp;state={}&amp;q={}\"{}>{}</a>",
+            by,
+            page,
+            state,
+            search,
+            current,
+            text
         )
     }
 

@@ -8,7 +8,7 @@ use std::str::FromStr;
 use super::api::{bad_request, requested_patterns, requested_window, selected_part};
 use super::page::{hash_source, with_policy};
 use super::{Result, View, Web};
-use crate::base::text::escape_html;
+use crate::base::html::{Html, element, html};
 use crate::base::time_zone::Zone;
 use crate::manager::history::report::{self, Format, Report, ReportRequest, SINCE_DEFAULT};
 use crate::model::config::Selection;
@@ -52,7 +52,7 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
     }
 
     Ok(match format {
-        Format::Html => html_reply(report.html(&navigation(&report, request))),
+        Format::Html => html_reply(report.html(navigation(&report, request))),
         Format::Text => Reply::new(TEXT, report.text()),
         Format::Json => Reply::new(JSON, report.json()),
         Format::Csv if lists_outages => download(&report, "outages", report.outages_csv()),
@@ -134,7 +134,7 @@ fn download(report: &Report, kind: &str, csv: String) -> Reply {
 }
 
 /// Formats the links to the status page, to the adjacent months, and to the CSV files.
-fn navigation(report: &Report, request: &Request) -> String {
+fn navigation(report: &Report, request: &Request) -> Html {
     let ReportRequest { zone, now, .. } = &report.request;
     let current = zone.local(*now).date().month();
     let months = match report.request.month {
@@ -142,25 +142,25 @@ fn navigation(report: &Report, request: &Request) -> String {
         None => [current.previous(), current],
     };
 
-    let mut links = "<a href=\"./\">Status page</a>".to_string();
+    let mut links = html!("<a href=\"./\">Status page</a>");
     for month in months.into_iter().filter(|month| *month <= current) {
-        links += &link(request, &[], &format!("month={month}"), &month.in_words());
+        links += link(request, &[], &format!("month={month}"), &month.in_words());
     }
-    links += "<span></span>";
+    links += html!("<span></span>");
     let period = ["month", "since", "until"];
-    links += &link(request, &period, "format=csv", "Targets as CSV");
-    links += &link(request, &period, "format=csv&outages=true", "Outages as CSV");
-    format!("<nav>{links}</nav>")
+    links += link(request, &period, "format=csv", "Targets as CSV");
+    links += link(request, &period, "format=csv&outages=true", "Outages as CSV");
+    element("nav", links)
 }
 
 /// Formats a link to another report on the same targets. The link's query string is `query`, plus
 /// the parameters named in `kept`, which are copied from `request`.
-fn link(request: &Request, kept: &[&str], query: &str, text: &str) -> String {
+fn link(request: &Request, kept: &[&str], query: &str, text: &str) -> Html {
     let mut query = query.to_string();
     for name in kept.iter().chain(&["target", "unobserved"]) {
         if let Some(value) = request.query(name) {
             query += &format!("&{name}={}", percent_encode(value));
         }
     }
-    format!("<a href=\"?{}\">{text}</a>", escape_html(&query))
+    html!("<a href=\"?{}\">{}</a>", query, text)
 }

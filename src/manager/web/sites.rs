@@ -6,7 +6,8 @@
 use super::View;
 use super::components::{format_elapsed, format_uptime, list_item, time_element};
 use super::outages::RECENT;
-use super::page::{Page, element};
+use super::page::Page;
+use crate::base::html::{Html, element, html};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
@@ -28,13 +29,13 @@ pub fn recent(view: &View) -> Vec<SiteReport> {
 }
 
 /// Returns short HTML snippets that state the uptime and the packet loss at the agent's site.
-pub fn statistics(agent: &AgentStatus, sites: &[SiteReport]) -> Vec<String> {
+pub fn statistics(agent: &AgentStatus, sites: &[SiteReport]) -> Vec<Html> {
     let mut notes = Vec::new();
     let site = sites.iter().find(|site| site.name == agent.name);
     if let Some(site) = site.filter(|site| site.uptime.known_ms > 0) {
-        notes.push(format!("uptime {}", format_uptime(&site.uptime)));
+        notes.push(html!("uptime {}", format_uptime(&site.uptime)));
     }
-    notes.extend(agent.describe_loss());
+    notes.extend(agent.describe_loss().map(Html::text));
     notes
 }
 
@@ -44,24 +45,24 @@ pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let mut outages = newest_outages(sites);
     outages.sort_by_key(|(site, outage)| site.end_of(outage).is_some());
     if outages.is_empty() {
-        page.add_live_element("o", "", "section", &[("section", String::new())]);
+        page.add_live_element("o", "", "section", &[("section", Html::default())]);
         return;
     }
 
     let listed = outages.iter().take(OUTAGES_MAX);
-    let items: String = listed.map(|(site, outage)| outage_item(view, site, outage)).collect();
-    let mut content = element("h2", "Site outages") + &element("ul class=\"inc\"", &items);
+    let items: Html = listed.map(|(site, outage)| outage_item(view, site, outage)).collect();
+    let mut content = element("h2", "Site outages") + element("ul class=\"inc\"", &items);
     if outages.len() > OUTAGES_MAX {
         let omitted = outages.len() - OUTAGES_MAX;
-        let link = element("a href=\"api/v1/outages?sites=true\"", &format!("{omitted} more"));
-        content += &format!("<p>and {link}</p>");
+        let link = element("a href=\"api/v1/outages?sites=true\"", format!("{omitted} more"));
+        content += html!("<p>and {}</p>", link);
     }
     page.add_live_element("o", "q", "section", &[("section", content)]);
 }
 
 /// Formats a site outage as an HTML list item with its start, cause and duration. Only an ongoing
 /// outage is styled as down.
-fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
+fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
     let cause = match outage.cause {
         SiteCause::Host => "host off",
         SiteCause::Agent => "agent stopped",
@@ -76,7 +77,7 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
         class = StateClass::Down;
     }
     let name = element("a class=\"i\"", site.name.as_str());
-    list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
+    list_item(class, name, time_element(outage.from, view.now, &view.zone), text)
 }
 
 /// Returns whether `change`, which is a recovery, is about an agent whose problem overlapped one of

@@ -9,10 +9,11 @@ use super::components::{
     BARS, TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
     format_ms, format_uptime, format_window, list_item, list_or_message, time_element,
 };
-use super::page::{Page, element};
+use super::page::Page;
 use super::query::Query;
 use super::{ListedTarget, View, Web, sites};
-use crate::base::text::{escape_html, format_list, truncate};
+use crate::base::html::{Html, ToHtml, element, html};
+use crate::base::text::{format_list, truncate};
 use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{
@@ -67,7 +68,7 @@ pub fn render(web: &Web, view: &View, query: &Query) -> Page {
     let mut page = Page::default();
 
     let problems =
-        if query.has_filter() { String::new() } else { current_problems(web, &table, &total) };
+        if query.has_filter() { Html::default() } else { current_problems(web, &table, &total) };
     add_verdict(&mut page, view, query, problems);
 
     if !view.targets.is_empty() {
@@ -79,9 +80,9 @@ pub fn render(web: &Web, view: &View, query: &Query) -> Page {
         // Suggest the next setup steps while the installation is new.
         if table.age < HOUR && view.agents.len() < 2 {
             let notify = if view.names.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
-            page.html += &format!(include_str!("next.html"), notify = notify);
+            page.html += html!(include_str!("next.html"), notify = Html::literal(notify));
         }
-        let content = agent_list(view, &sites) + &failing_receivers(&web.core.receivers.all());
+        let content = agent_list(view, &sites) + failing_receivers(&web.core.receivers.all());
         page.add_live_element("a", "q", "section", &[("div", content)]);
         sites::add_outages(&mut page, view, &sites);
     }
@@ -93,7 +94,7 @@ pub fn render(web: &Web, view: &View, query: &Query) -> Page {
         "No outage has ended yet."
     };
     let events = list_or_message("inc", recent_events(view, &sites), if_empty);
-    let children = [("h2", "Recent events".to_string()), ("section", events)];
+    let children = [("h2", html!("Recent events")), ("section", events)];
     page.add_live_element("e", "q", "section", &children);
     page
 }
@@ -161,7 +162,7 @@ fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTar
 
 /// Adds the status banner, with `details` below it. The banner shows either the number of targets
 /// in each state, worst first, or the reason why results are missing.
-fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
+fn add_verdict(page: &mut Page, view: &View, query: &Query, details: Html) {
     let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
     counts.retain(|(_, count)| *count > 0);
 
@@ -170,28 +171,28 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
         _ => None,
     };
     let (colour, heading) = if let Some(cause) = cause {
-        (StateClass::Slow, filter_link(query, StateClass::Unreachable, "", &cause))
+        (StateClass::Slow, filter_link(query, StateClass::Unreachable, "", cause))
     } else if counts.is_empty() {
-        (StateClass::Unreachable, "No targets yet".to_string())
+        (StateClass::Unreachable, html!("No targets yet"))
     } else {
         let (worst, count) = counts.remove(0);
         let (colour, text) = headline(view, worst, count);
         // Make the heading a link that filters by the worst state. Omit the link if all targets are
         // in that state, because the filter would have no effect.
-        (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", &text) })
+        (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", text) })
     };
 
-    let mut links = String::new();
+    let mut links = Html::default();
     for (class, count) in counts {
         let text = format!("{count} {}", class_label(class, targets_in(view, class)));
-        links += &filter_link(query, class, &format!("i {class}"), &text);
+        links += filter_link(query, class, &format!("i {class}"), text);
     }
-    page.add_verdict(colour, &heading, ("nav aria-label=\"Show only\"", links), details);
+    page.add_verdict(colour, heading, ("nav aria-label=\"Show only\"", links), details);
 }
 
 /// Returns the colour and heading of the status banner. `worst` is the most severe state of any
 /// target, and `count` is the number of targets in that state.
-fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, String) {
+fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) {
     let is_partial =
         !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_partly_down);
     let (colour, state) = match worst {
@@ -208,19 +209,23 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, String
 
     let verb = if count == 1 { "is" } else { "are" };
     let text = match view.targets.len() {
-        1 => format!("The target {verb} {state}"),
-        total if worst == StateClass::Up => format!("All {total} targets {verb} {state}"),
-        total => format!("{count} <i>of {total} targets</i> {verb} {state}"),
+        1 => html!("The target {} {}", verb, state),
+        total if worst == StateClass::Up => html!("All {} targets {} {}", total, verb, state),
+        total => html!("{} <i>of {} targets</i> {} {}", count, total, verb, state),
     };
     (colour, text)
 }
 
 /// Formats a link that shows only the targets in `class`.
-fn filter_link(query: &Query, class: StateClass, css_class: &str, text: &str) -> String {
-    let current = if query.state == Some(class) { " aria-current=\"true\"" } else { "" };
-    let tag =
-        format!("a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}");
-    element(&tag, text)
+fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToHtml) -> Html {
+    html!(
+        "<a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}>{text}</a>",
+        css_class = css_class,
+        class = class,
+        current =
+            Html::literal(if query.state == Some(class) { " aria-current=\"true\"" } else { "" }),
+        text = text,
+    )
 }
 
 /// If an agent's problem explains why results are missing, returns a description such as
@@ -259,11 +264,11 @@ fn from_locations(view: &View) -> String {
 
 /// Formats the table of targets that currently have problems, worst and newest first. If there are
 /// none, formats a summary instead.
-fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> String {
+fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Html {
     let view = table.view;
     let agents = if view.is_public() { &[][..] } else { &view.agents };
     let lost_agents = locations::describe_unavailable_agents(agents.iter())
-        .map(|description| format!("Seen{}: {description}.", from_locations(view)));
+        .map(|description| html!("Seen{}: {}.", from_locations(view), description));
 
     let mut problems: Vec<&ListedTarget> = view
         .targets
@@ -273,13 +278,13 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
         .collect();
     if problems.is_empty() {
         let summary = if view.targets.is_empty() {
-            "Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>".to_string()
+            html!("Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>")
         } else if let Some(lost_agents) = lost_agents {
             lost_agents
         } else if table.has_short_history() {
-            format!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
+            html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
         } else {
-            format!("{} in {}", format_uptime(&total.month), format_window(30, table.age))
+            html!("{} in {}", format_uptime(&total.month), format_window(30, table.age))
         };
         return element("p", &summary);
     }
@@ -292,12 +297,12 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     let statuses: Vec<_> =
         rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
 
-    out += &matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
+    out += matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
     if omitted > 0 {
-        out += &format!("<p>and {omitted} more</p>");
+        out += html!("<p>and {} more</p>", omitted);
     }
     if let Some(lost_agents) = lost_agents {
-        out += &element("p", &lost_agents);
+        out += element("p", lost_agents);
     }
     out
 }
@@ -307,62 +312,72 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
 ///
 /// The paragraph supplements the table of problems. On a phone, it is shown if the table doesn't
 /// fit on the screen. On larger screens, it is shown only if the table is truncated.
-fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
+fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
     if problems.len() <= PHONE_PROBLEMS_MAX {
-        return String::new();
+        return Html::default();
     }
     let mut links = Vec::new();
     for target in problems.iter().take(PROBLEM_NAMES_MAX) {
         let name = view.display_name(target);
-        links.push(format!("<a class=\"i {}\" href=\"target/{name}\">{name}</a>", target.class()));
+        links.push(html!(
+            "<a class=\"i {}\" href=\"target/{}\">{}</a>",
+            target.class(),
+            name,
+            name
+        ));
     }
     if problems.len() > PROBLEM_NAMES_MAX {
-        links.push(format!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
+        links.push(html!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
     }
     let class = if problems.len() > PROBLEMS_MAX { "names" } else { "names phone" };
-    format!("<p class=\"{class}\">{}</p>", links.join(" "))
+    html!("<p class=\"{}\">{}</p>", class, Html::join(links, " "))
 }
 
 /// Formats a table with a row per target and a column per location. Public views omit the
 /// locations.
-fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> String {
-    let mut head = String::new();
+fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
+    let mut head = Html::default();
     if !view.is_public() && view.agents.len() != 1 {
-        head += "<thead><tr><td></td>";
+        head += html!("<thead><tr><td></td>");
         for location in &matrix.locations {
-            let class = if location.is_lost { " class=\"unreachable\"" } else { "" };
-            head += &format!("<th scope=\"col\"{class}><i>from </i>{}</th>", location.name);
+            let class = if location.is_lost { html!(" class=\"unreachable\"") } else { html!("") };
+            head += html!("<th scope=\"col\"{}><i>from </i>{}</th>", class, location.name);
         }
-        head += "<td></td><td></td></tr></thead>";
+        head += html!("<td></td><td></td></tr></thead>");
     }
-    let rows: String = matrix.rows.iter().map(|row| matrix_row(view, row)).collect();
-    format!("<table class=\"s\">{head}<tbody>{rows}</tbody></table>")
+    let rows: Html = matrix.rows.iter().map(|row| matrix_row(view, row)).collect();
+    html!("<table class=\"s\">{}<tbody>{}</tbody></table>", head, rows)
 }
 
-fn matrix_row(view: &View, row: &MatrixRow<'_>) -> String {
+fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
     let name = target_link(row.target);
     let class = row.class;
-    let cells: String = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
+    let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
     let fault = if view.is_public() { "" } else { &row.fault };
-    format!(
-        "<tr class=\"{class}\"><th scope=\"row\">{name}</th>{cells}<td>{duration}</td><td>{fault}</td></tr>"
+    html!(
+        "<tr class=\"{}\"><th scope=\"row\">{}</th>{}<td>{}</td><td>{}</td></tr>",
+        class,
+        name,
+        cells,
+        duration,
+        fault
     )
 }
 
-fn matrix_cell(cell: Option<&Cell>) -> String {
+fn matrix_cell(cell: Option<&Cell>) -> Html {
     let Some(cell) = cell else {
-        return "<td></td>".to_string();
+        return html!("<td></td>");
     };
     let text = match cell.us {
         Some(us) => format!("{} ms", format_ms(Some(us))),
         None => cell.text.clone(),
     };
-    format!("<td class=\"{}\">{text}</td>", cell.class)
+    html!("<td class=\"{}\">{}</td>", cell.class, text)
 }
 
-fn target_link(target: &Name) -> String {
-    format!("<a class=\"i\" href=\"target/{target}\">{target}</a>")
+fn target_link(target: &Name) -> Html {
+    html!("<a class=\"i\" href=\"target/{}\">{}</a>", target, target)
 }
 
 /// Adds the targets that match the query and belong on the requested page. The search filter goes
@@ -371,7 +386,7 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
     let view = table.view;
     let mut matching =
         sort_by_group(view.targets.iter().filter(|target| query.matches(view, target)));
-    page.html += &filter_bar(query, table, matching.len());
+    page.html += filter_bar(query, table, matching.len());
 
     // Put every target that needs attention on the first page.
     matching.sort_by_key(|target| !needs_attention(&target.overall));
@@ -388,41 +403,41 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
         }
     }
     add_groups(page, table, query, &rows);
-    page.html += &pagination(query, page_count);
+    page.html += pagination(query, page_count);
 }
 
 /// Formats the search form, the column headings and a description of any active filter.
-fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> String {
-    let search = escape_html(&query.search);
+fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> Html {
     // Enable client-side filtering only if this page lists every target.
     let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
-    let form = format!(
-        "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{search}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
-        if shows_all { " data-all" } else { "" }
+    let form = html!(
+        "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
+        if shows_all { " data-all" } else { "" },
+        query.search
     );
     let [hours, days] = [Series::Hours, Series::Days]
-        .map(|unit| query.link(1, unit, &format!("<i>{BARS} </i>{unit}s")));
-    let headings = table.column_headings(&form, &format!("{hours} · {days}"));
+        .map(|unit| query.link(1, unit, html!("<i>{} </i>{}s", BARS, unit)));
+    let headings = table.column_headings(form, html!("{} · {}", hours, days));
 
     let description = describe_filter(query, match_count, table.view.targets.len());
-    format!("<p id=\"f\" aria-live=\"polite\">{description}</p>{headings}")
+    html!("<p id=\"f\" aria-live=\"polite\">{}</p>{}", description, headings)
 }
 
 /// Describes the active filter and how many targets match it. Empty if there is no filter.
-fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
+fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
     if !query.has_filter() {
-        return String::new();
+        return Html::default();
     }
     let mut criteria = Vec::new();
     if !query.search.is_empty() {
-        criteria.push(format!("“{}”", escape_html(&query.search)));
+        criteria.push(format!("“{}”", query.search));
     }
     if let Some(state) = query.state {
         criteria.push(state.to_string());
     }
     let criteria = criteria.join(", ");
     let count_text = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
-    format!("Only {criteria}: {count_text} of {total} targets · <a href=\"./\">Show all</a>")
+    html!("Only {}: {} of {} targets · <a href=\"./\">Show all</a>", criteria, count_text, total)
 }
 
 /// Adds the targets to the page, group by group.
@@ -434,7 +449,7 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
     let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
     let has_groups = rows.iter().any(|row| row.config.group.is_some());
 
-    page.html += "<div class=\"card\">";
+    page.html += html!("<div class=\"card\">");
     for members in rows.chunk_by(|a, b| a.config.group == b.config.group) {
         let (unhealthy, healthy): (Vec<_>, Vec<_>) =
             members.iter().partition(|row| needs_attention(&row.status));
@@ -445,19 +460,19 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
 
         if may_collapse && !unhealthy.is_empty() && healthy.len() > 1 {
             add_table(page, table, unhealthy);
-            let count = element("small", &format!("{} up", healthy.len()));
-            page.html += &format!("<details class=\"r\"><summary><span>{count}</span></summary>");
+            let count = element("small", format!("{} up", healthy.len()));
+            page.html += html!("<details class=\"r\"><summary><span>{}</span></summary>", count);
             add_table(page, table, healthy);
-            page.html += "</details>";
+            page.html += html!("</details>");
         } else {
             add_table(page, table, members);
         }
 
         if has_groups {
-            page.html += "</details>\n";
+            page.html += html!("</details>\n");
         }
     }
-    page.html += "</div>";
+    page.html += html!("</div>");
 }
 
 /// Adds a table with one row per target to the page. Each row links to the target's own page.
@@ -466,26 +481,29 @@ fn add_table<'r>(
     table: &Table<'_>,
     rows: impl IntoIterator<Item = &'r TargetRow<'r>>,
 ) {
-    page.html += TABLE_HEAD;
+    page.html += Html::literal(TABLE_HEAD);
     for TargetRow { status, config } in rows {
         let name = status.name;
         let mut keywords = config.tags.join(" ");
         // Omit the address in public views. Also omit it if the target has a problem, because the
         // details shown below the target already include the address.
         let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
-        let address =
-            if hides_address { String::new() } else { escape_html(&status.address.to_string()) };
+        let address = if hides_address { String::new() } else { status.address.to_string() };
         if hides_address && !table.view.is_public() {
             // Add the hidden address to the search keywords, so that the page's filter can still
             // find the target by its address.
-            keywords += &format!(" {}", escape_html(&status.address.to_string()));
+            keywords += &format!(" {}", status.address);
         }
-        let heading = format!(
-            "<a href=\"target/{name}\" data-t=\"{keywords}\">{name}</a><small>{address}</small>"
+        let heading = html!(
+            "<a href=\"target/{}\" data-t=\"{}\">{}</a><small>{}</small>",
+            name,
+            keywords,
+            name,
+            address
         );
         table.add_row(page, &format!("t-{name}"), heading, status, None);
     }
-    page.html += "</table>";
+    page.html += html!("</table>");
 }
 
 /// Returns the state shared by a group's `members` if they are all down or all unreachable. Returns
@@ -515,7 +533,8 @@ fn open_group(
     );
     let failure = common_failure(&members);
     let is_mass_failure = !query.has_filter() && members.len() > EXPANDED_MAX && failure.is_some();
-    page.html += if collapse || is_mass_failure { "<details>" } else { "<details open>" };
+    page.html +=
+        if collapse || is_mass_failure { html!("<details>") } else { html!("<details open>") };
 
     let mut down_names = Vec::new();
     let mut other_names = Vec::new();
@@ -527,7 +546,7 @@ fn open_group(
     let state = if query.has_filter() {
         // Omit the group's status summary, because the filter may hide some of its targets and make
         // the counts misleading.
-        "<small></small>".to_string()
+        html!("<small></small>")
     } else if let Some(class) = failure {
         describe_failed_group(view, &members, class)
     } else {
@@ -535,7 +554,7 @@ fn open_group(
     };
     let name = group.map_or("no group", Name::as_str);
     let others = format_list(&other_names, OTHER_NAMES_MAX);
-    let heading = format!("<h3>{name}</h3>{state}<small>{others}</small>");
+    let heading = html!("<h3>{}</h3>{}<small>{}</small>", name, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));
     let uptime = UptimeSummary::sum(names.clone().map(|name| UptimeSummary::new(view, name, None)));
@@ -552,7 +571,7 @@ fn open_group(
 
 /// Describes a group whose targets all have the same kind of failure, `class`. For example:
 /// `All 5 down · 3 min`.
-fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> String {
+fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> Html {
     let label = class_label(class, members.iter().copied());
     let mut text = format!("All {} {label}", members.len());
     if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
@@ -563,7 +582,7 @@ fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateCla
 
 /// Formats a group's status, such as `3 of 5 up`. Targets that are down are also listed by name,
 /// because the group may be collapsed.
-fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> String {
+fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> Html {
     let total = members.len();
     let up = members.iter().filter(|target| target.class() == StateClass::Up).count();
     let count = if up == total { format!("{total} up") } else { format!("{up} of {total} up") };
@@ -571,69 +590,74 @@ fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> String {
     if down_names.is_empty() {
         return count;
     }
-    format!("<b class=\"down\">Down: {}</b>{count}", format_list(down_names, DOWN_NAMES_MAX))
+    html!("<b class=\"down\">Down: {}</b>{}", format_list(down_names, DOWN_NAMES_MAX), count)
 }
 
 /// Formats the links to the adjacent pages. Empty if everything fits on the current page.
-fn pagination(query: &Query, page_count: usize) -> String {
+fn pagination(query: &Query, page_count: usize) -> Html {
     let page = query.page;
     if page <= 1 && page_count <= 1 {
-        return String::new();
+        return Html::default();
     }
 
-    let mut links = String::new();
+    let mut links = Html::default();
     // Clamp the previous page's number, because the requested page may be beyond the last one.
     let previous = (page - 1).min(page_count);
     if previous > 0 {
-        links += &query.link(previous, query.by, "Previous");
+        links += query.link(previous, query.by, "Previous");
     }
     if page < page_count {
-        links += &query.link(page + 1, query.by, "Next");
+        links += query.link(page + 1, query.by, "Next");
     }
-    format!("<section class=\"q\"><p>Page {page} of {page_count} {links}</p></section>")
+    html!("<section class=\"q\"><p>Page {} of {} {}</p></section>", page, page_count, links)
 }
 
 /// Formats the list of agents, disconnected ones first. Each entry includes statistics about the
 /// agent's host and network.
-fn agent_list(view: &View, sites: &[SiteReport]) -> String {
+fn agent_list(view: &View, sites: &[SiteReport]) -> Html {
     let mut agents: Vec<&AgentStatus> = view.agents.iter().collect();
     agents.sort_by_key(|agent| agent.is_connected());
 
-    let mut out = "<h2>Seen from</h2>".to_string();
+    let mut out = html!("<h2>Seen from</h2>");
     for agent in agents.iter().take(AGENTS_MAX) {
-        out += &agent_item(agent, sites, view.now);
+        out += agent_item(agent, sites, view.now);
     }
     if agents.len() > AGENTS_MAX {
-        out += &format!("<span>and {} more</span>", agents.len() - AGENTS_MAX);
+        out += html!("<span>and {} more</span>", agents.len() - AGENTS_MAX);
     }
     out
 }
 
-fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> String {
+fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> Html {
     let mut notes = Vec::new();
     let mut class = StateClass::Up;
     if !agent.is_connected() || agent.needs_attention() {
         class = if agent.is_connected() { StateClass::Slow } else { StateClass::Unreachable };
-        notes.push(escape_html(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX)));
+        notes.push(Html::text(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX)));
     }
     notes.extend(sites::statistics(agent, sites));
     if notes.is_empty() {
-        return format!("<span class=\"i {class}\">{}</span>", agent.name);
+        return html!("<span class=\"i {}\">{}</span>", class, agent.name);
     }
-    format!("<span class=\"i {class}\">{} <small>{}</small></span>", agent.name, notes.join(", "))
+    html!(
+        "<span class=\"i {}\">{} <small>{}</small></span>",
+        class,
+        agent.name,
+        Html::join(notes, ", ")
+    )
 }
 
 /// Lists the alert receivers whose deliveries are failing, with the reason.
-pub fn failing_receivers(receivers: &[Receiver]) -> String {
-    let mut out = String::new();
+pub fn failing_receivers(receivers: &[Receiver]) -> Html {
+    let mut out = Html::default();
     for receiver in receivers {
         let failure = receiver.failure().map(|(_, reason)| reason.clone());
         if let Some(reason) =
             failure.or(receiver.refused_recipients().first().map(ToString::to_string))
         {
             let name = &receiver.rule.name;
-            let reason = escape_html(truncate(&reason, TEXT_LEN_MAX));
-            out += &format!("<span class=\"i slow\">alert {name} <small>{reason}</small></span>");
+            let reason = truncate(&reason, TEXT_LEN_MAX);
+            out += html!("<span class=\"i slow\">alert {} <small>{}</small></span>", name, reason);
         }
     }
     out
@@ -672,7 +696,7 @@ fn recoveries<'v>(view: &'v View, sites: &[SiteReport]) -> Vec<Recovery<'v>> {
 }
 
 /// Formats the latest recoveries as list items.
-fn recent_events(view: &View, sites: &[SiteReport]) -> String {
+fn recent_events(view: &View, sites: &[SiteReport]) -> Html {
     recoveries(view, sites)
         .into_iter()
         .filter_map(|recovery| recovery_item(view, recovery))
@@ -682,7 +706,7 @@ fn recent_events(view: &View, sites: &[SiteReport]) -> String {
 
 /// Formats the recovery of a target or an agent as a list item. Returns `None` if something else
 /// recovered, such as a certificate. In a public view, it also returns `None` for an agent.
-fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
+fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<Html> {
     let subject = match recovery.subject {
         Subject::Target(target) => target_link(target),
         Subject::Agent(agent) if !view.is_public() => element("a class=\"i\"", agent.as_str()),
@@ -692,12 +716,7 @@ fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     if recovery.count > 1 {
         text += &format!(", {} times", recovery.count);
     }
-    Some(list_item(
-        StateClass::Up,
-        &subject,
-        &time_element(recovery.at, view.now, &view.zone),
-        &text,
-    ))
+    Some(list_item(StateClass::Up, subject, time_element(recovery.at, view.now, &view.zone), text))
 }
 
 /// Describes `change` if it is a recovery from a problem. Returns `None` otherwise.

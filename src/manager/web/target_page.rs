@@ -7,11 +7,12 @@ use super::components::{
     format_ms, format_uptime, format_window, list_item, list_or_message, notes_html, seen_by,
     time_element,
 };
-use super::page::{Page, element};
+use super::page::Page;
 use super::query::Query;
 use super::status_page::{HOUR, needs_attention};
 use super::{Result, View, Web, latency_chart, not_found, outages};
-use crate::base::text::{escape_html, truncate};
+use crate::base::html::{Html, element, html};
+use crate::base::text::truncate;
 use crate::base::units::format_duration;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, failure_label_for};
@@ -46,7 +47,7 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
     if target.kind.measures_latency() {
         let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
         let caption =
-            format!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
+            html!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
         let chart = latency_chart::render(view, &status, range, since, &outages);
         page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
     }
@@ -62,12 +63,12 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
         None => "None recorded yet.".to_string(),
     };
     let list = list_or_message("inc w", items, &if_empty);
-    page.add_live_element("o", "q", "section", &[("h2", "Outages".to_string()), ("section", list)]);
+    page.add_live_element("o", "q", "section", &[("h2", html!("Outages")), ("section", list)]);
 
     page.html +=
-        &format!("<section class=\"q\"><dl>{}</dl></section>", details(view, &status, target));
+        html!("<section class=\"q\"><dl>{}</dl></section>", details(view, &status, target));
     if !view.is_public() && web.access.allows_writes() {
-        page.html += &format!(include_str!("silence.html"), target = status.name);
+        page.html += html!(include_str!("silence.html"), target = status.name);
     }
     Ok(page)
 }
@@ -95,26 +96,23 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
         State::Unknown if status.is_waiting => "waiting",
         state => state.as_str(),
     };
-    let heading = format!("{} is {state}", status.name);
+    let heading = html!("{} is {}", status.name, state);
 
     let mut labels = Vec::new();
     if !view.is_public() {
-        labels.push(escape_html(&status.address.to_string()));
+        labels.push(status.address.to_string());
     }
     labels.extend(target.group.iter().chain(&target.tags).map(Name::to_string));
 
     let mut parts = Vec::new();
     if let Some(since) = status.since {
-        parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
+        parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
-    let notes = notes_html(view, status);
-    if !notes.is_empty() {
-        parts.push(notes);
-    }
+    parts.push(notes_html(view, status));
     let separator = if status.state == State::Up { " · " } else { ": " };
-    let explanation = element("p", &parts.join(separator));
+    let explanation = element("p", Html::join(parts, separator));
 
-    page.add_verdict(class(status), &heading, ("p", labels.join(" · ")), explanation);
+    page.add_verdict(class(status), heading, ("p", Html::text(labels.join(" · "))), explanation);
 }
 
 /// Formats five tiles: the uptime over the last day, week and month, and the recent p50 and p95
@@ -122,13 +120,13 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 ///
 /// An uptime tile is left empty if the history is so short that it would cover the same period as
 /// the previous tile. The latency tiles are left empty for a heartbeat.
-fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String; 5] {
+fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
     let name = view.fleet_name(status.name);
     let mut previous_window = format_window(0, age);
     let [day, week, month] = [("Uptime ", 1), ("", 7), ("", 30)].map(|(prefix, days)| {
         let window = format_window(u64::from(days), age);
         if window == previous_window {
-            return String::new();
+            return Html::default();
         }
         let title = format!("{prefix}{window}");
         previous_window = window;
@@ -136,7 +134,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
     });
 
     if !status.address.kind.measures_latency() {
-        return [day, week, month, String::new(), String::new()];
+        return [day, week, month, Html::default(), Html::default()];
     }
     let mut loss = match status.loss.short_percent() {
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
@@ -154,7 +152,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
 
 /// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
 /// no downtime, the note gives the share of failed probes instead.
-fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
+fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> Html {
     let trend_data = view.trends.lock_data();
     let uptime = trend_data.past.uptime_of(target, None, days, view.now, &view.names.part);
 
@@ -176,17 +174,17 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
         (0, Some(failed)) => format!("{}% failed", percent(failed)),
         (down_ms, _) => format!("{} down", format_elapsed(Duration::from_millis(down_ms))),
     };
-    tile(title, &format_uptime(&uptime), &note)
+    tile(title, format_uptime(&uptime), &note)
 }
 
-fn latency_tile(title: &str, us: Option<u64>, note: &str) -> String {
-    let value = if us.is_some() { format!("{} ms", format_ms(us)) } else { String::new() };
-    tile(title, &value, note)
+fn latency_tile(title: &str, us: Option<u64>, note: &str) -> Html {
+    let value = if us.is_some() { html!("{} ms", format_ms(us)) } else { Html::default() };
+    tile(title, value, note)
 }
 
-fn tile(title: &str, value: &str, note: &str) -> String {
-    let value = if value.is_empty() { "–" } else { value };
-    format!("<small>{title}</small><strong>{value}</strong><small>{note}</small>")
+fn tile(title: &str, value: Html, note: &str) -> Html {
+    let value = if value.is_empty() { html!("–") } else { value };
+    html!("<small>{}</small><strong>{}</strong><small>{}</small>", title, value, note)
 }
 
 /// Chooses the chart's default time range. This is normally the last day, but if the history is
@@ -198,19 +196,19 @@ fn default_range(view: &View, status: &TargetStatus<'_>, age: Duration) -> Serie
 }
 
 /// Formats the links that switch the chart's time range, from the shortest range up to the first
-/// one that covers the whole history. Returns an empty string if there would be only one link.
-fn range_links(selected: Series, age: Duration) -> String {
+/// one that covers the whole history. Returns nothing if there would be only one link.
+fn range_links(selected: Series, age: Duration) -> Html {
     let mut links = Vec::new();
     for range in Series::CHARTS {
-        let current = if range == selected { " aria-current=\"page\"" } else { "" };
-        links.push(format!("<a href=\"?range={range}\"{current}>{range}</a>"));
+        let current = if range == selected { html!(" aria-current=\"page\"") } else { html!("") };
+        links.push(html!("<a href=\"?range={}\"{}>{}</a>", range, current, range));
 
         let (bucket_ms, bucket_count) = range.size();
         if Duration::from_millis(bucket_ms * bucket_count as u64) >= age {
             break;
         }
     }
-    if links.len() > 1 { links.concat() } else { String::new() }
+    if links.len() > 1 { links.into_iter().collect() } else { Html::default() }
 }
 
 /// Adds a table with each agent's view of the target.
@@ -221,14 +219,20 @@ fn add_agent_table(
     uptime: &UptimeSummary,
 ) {
     let table = Table::new(view, Series::Hours, uptime);
-    page.html += &table.column_headings("<h2>Seen from</h2>", "<i>90 </i>hours");
-    page.html += "<div class=\"card\">";
-    page.html += TABLE_HEAD;
+    page.html += table.column_headings(html!("<h2>Seen from</h2>"), html!("<i>90 </i>hours"));
+    page.html += html!("<div class=\"card\">");
+    page.html += Html::literal(TABLE_HEAD);
     for (index, row) in status.rows.iter().enumerate() {
         let agent_status = status_from_agent(status, row);
-        table.add_row(page, &format!("a-{index}"), row.agent.to_string(), &agent_status, Some(row));
+        table.add_row(
+            page,
+            &format!("a-{index}"),
+            Html::text(&row.agent),
+            &agent_status,
+            Some(row),
+        );
     }
-    page.html += "</table></div>";
+    page.html += html!("</table></div>");
 }
 
 /// Returns the target's status as seen by a single agent, the one that `row` belongs to.
@@ -252,7 +256,7 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
 
 /// Formats an outage as an HTML list item with its start, duration and cause, and the agents that
 /// saw it.
-fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> String {
+fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html {
     let mut notes = Vec::new();
     if outage.until.is_none() {
         notes.push("still down".to_string());
@@ -262,42 +266,38 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Strin
     }
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 
-    let start = element("a class=\"i\"", &time_element(outage.from, view.now, &view.zone));
+    let start = element("a class=\"i\"", time_element(outage.from, view.now, &view.zone));
     let duration = format_elapsed(Duration::from_millis(outage.ms));
-    list_item(
-        StateClass::Down,
-        &start,
-        &element("time", &duration),
-        &escape_html(&notes.join(", ")),
-    )
+    list_item(StateClass::Down, start, element("time", duration), notes.join(", "))
 }
 
 /// Formats the target's certificate, probe settings and public name as a description list.
-fn details(view: &View, status: &TargetStatus<'_>, target: &FleetTarget) -> String {
-    let mut out = String::new();
+fn details(view: &View, status: &TargetStatus<'_>, target: &FleetTarget) -> Html {
+    let mut out = Html::default();
     if !view.is_public() {
         if let Some(certificate) = status.certificate {
             let validity = describe(certificate, view.now, &view.zone);
-            let issuer = escape_html(truncate(&certificate.issuer, TEXT_LEN_MAX));
+            let issuer = truncate(&certificate.issuer, TEXT_LEN_MAX);
             let trust = certificate.trust.map_or("not verified", Trust::description);
-            out += &format!("<dt>Certificate</dt><dd>{validity}; issued by {issuer}; {trust}</dd>");
+            out +=
+                html!("<dt>Certificate</dt><dd>{}; issued by {}; {}</dd>", validity, issuer, trust);
         }
     }
 
     if let Some(heartbeat) = target.kind.heartbeat() {
         let period = format_duration(heartbeat.period);
         let grace = format_duration(heartbeat.effective_grace());
-        out += &format!("<dt>Heartbeat</dt><dd>every {period}, grace {grace}</dd>");
+        out += html!("<dt>Heartbeat</dt><dd>every {}, grace {}</dd>", period, grace);
     } else {
         let settings = view.names.fleet.resolved(target);
         let interval = format_duration(settings.interval);
         let timeout = format_duration(settings.timeout);
-        out += &format!("<dt>Probe</dt><dd>every {interval}, timeout {timeout}</dd>");
+        out += html!("<dt>Probe</dt><dd>every {}, timeout {}</dd>", interval, timeout);
     }
 
     if let Some(public_name) = view.names.public_names.get(status.name) {
         if public_name != status.name {
-            out += &format!("<dt>Public name</dt><dd>{public_name}</dd>");
+            out += html!("<dt>Public name</dt><dd>{}</dd>", public_name);
         }
     }
     out

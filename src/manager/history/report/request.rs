@@ -1,6 +1,7 @@
 //! The parameters of a report: its period, time zone, uptime rules and format.
 
 use super::Report;
+use crate::base::html::Html;
 use crate::base::keyword::words;
 use crate::base::time_zone::{Month, Zone};
 use crate::model::config::Fleet;
@@ -96,7 +97,7 @@ impl Report {
             Format::Text => self.text(),
             Format::Json => self.json(),
             Format::Csv => self.targets_csv(),
-            Format::Html => self.html(""),
+            Format::Html => self.html(Html::default()),
         }
     }
 }

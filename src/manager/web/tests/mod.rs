@@ -239,7 +239,7 @@ fn the_page_says_which_receiver_nothing_reaches() {
     let gone = Receiver::new(rule, Default::default(), Known { failing, ..Known::default() });
     let shown = "<span class=\"i slow\">alert chat <small>&lt;gone&gt;</small></span>";
     assert_eq!(
-        [status_page::failing_receivers(&[well]), status_page::failing_receivers(&[gone])],
+        [well, gone].map(|receiver| status_page::failing_receivers(&[receiver]).into_string()),
         ["", shown]
     );
 }

@@ -67,6 +67,7 @@ fn only_the_full_page_shows_sites() {
     for group in ["north", "south"] {
         let view = web.view(&Grant::Group(name(group)));
         let page = web.page(&view, &Query::from_request(&request)).ok().unwrap();
-        assert!(!page.html.contains("-pi") && !page.html.contains("host off"), "{}", page.html);
+        let html = page.html.clone().into_string();
+        assert!(!html.contains("-pi") && !html.contains("host off"), "{html}");
     }
 }

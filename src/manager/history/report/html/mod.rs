@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use self::strip::{Calendar, legend};
 use super::wording::length_text;
 use super::{Report, ReportStats, TargetReport, UnobservedRule};
-use crate::base::text::escape_html;
+use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::units::{format_count, pluralize};
 use crate::model::Name;
 use crate::model::stats::{Ratio, percent};
@@ -24,27 +24,31 @@ const LATE_MARK: &str = "†";
 impl Report {
     /// Formats the report as HTML. The `navigation` markup appears above the report on screen, and
     /// is hidden when the page is printed.
-    pub(crate) fn html(&self, navigation: &str) -> String {
+    pub(crate) fn html(&self, navigation: Html) -> String {
         let customer = self.request.customer.as_deref();
         let period = self.period_title();
         let mut main = self.summary_html();
-        main += &self.targets_html();
-        main += &self.lists_html();
+        main += self.targets_html();
+        main += self.lists_html();
 
-        format!(
+        html!(
             include_str!("report.html"),
-            style = STYLE,
+            style = Html::literal(STYLE),
             navigation = navigation,
-            kind =
-                if customer.is_some() { "<p class=\"kind\">Availability report</p>" } else { "" },
-            heading = escape_html(customer.unwrap_or("Availability report")),
+            kind = if customer.is_some() {
+                html!("<p class=\"kind\">Availability report</p>")
+            } else {
+                html!("")
+            },
+            heading = customer.unwrap_or("Availability report"),
             period = period,
-            exact_period = escape_html(&self.describe_period()),
+            exact_period = self.describe_period(),
             main = main,
             method = self.describe_method(),
             created = self.local(self.request.now).date_and_minute(),
-            version = env!("CARGO_PKG_VERSION"),
+            version = env!("CARGO_PKG_VERSION")
         )
+        .into_string()
     }
 
     /// Describes the period in words: `November 2026`, or `1 Dec 2026 to 7 Dec 2026`.
@@ -74,7 +78,7 @@ impl Report {
     }
 
     /// Formats the headline statistics for all targets combined, followed by any caveats.
-    fn summary_html(&self) -> String {
+    fn summary_html(&self) -> Html {
         let total = sum_of(&self.targets);
         let with_outages = self.targets.iter().filter(|target| target.all.time.down_ms > 0);
         let targets = pluralize(self.targets.len(), "target");
@@ -86,34 +90,39 @@ impl Report {
         let unobserved = Ratio(total.time.unobserved_ms, total.time.total_ms()).short_percent();
 
         let headline_stats = [
-            figure("Uptime", &self.uptime_html(&total), &format!("of {targets}")),
-            figure("Outages", &format_count(self.outages.len() as u64), &outages_note),
-            figure("Downtime", &length_or(total.time.down_ms, "None"), sum_note),
-            figure("Unobserved", unobserved.as_deref().unwrap_or(DASH), "of the time"),
+            figure("Uptime", self.uptime_html(&total), &format!("of {targets}")),
+            figure("Outages", format_count(self.outages.len() as u64), &outages_note),
+            figure("Downtime", length_or(total.time.down_ms, "None"), sum_note),
+            figure("Unobserved", unobserved.map_or_else(dash, Html::text), "of the time"),
         ];
 
-        let finality = escape_html(&self.describe_finality());
+        let finality = self.describe_finality();
         let class = if self.is_final() { "final" } else { "open" };
-        let mut notes = format!("<li class=\"{class}\">{finality}</li>");
+        let mut notes = html!("<li class=\"{}\">{}</li>", class, finality);
         if total.excluded_afterwards_ms > 0 {
-            notes += &format!(
-                "<li class=\"late\">Figures marked {LATE_MARK} leave out maintenance that was \
-                 entered afterwards. It is listed below.</li>"
+            notes += html!(
+                "<li class=\"late\">Figures marked {} leave out maintenance that was \
+                 entered afterwards. It is listed below.</li>",
+                LATE_MARK
             );
         }
         for caveat in self.caveats() {
-            notes += &format!("<li>{}</li>", escape_html(&caveat));
+            notes += element("li", caveat);
         }
-        format!(
-            "<dl class=\"figures\">{}</dl><ul class=\"notes\">{notes}</ul>",
-            headline_stats.concat()
+        html!(
+            "<dl class=\"figures\">{}</dl><ul class=\"notes\">{}</ul>",
+            Html::from_iter(headline_stats),
+            notes
         )
     }
 
     /// Formats the table of targets. If there are several groups, each gets a row with its totals.
-    fn targets_html(&self) -> String {
+    fn targets_html(&self) -> Html {
         if self.targets.is_empty() {
-            return section("Targets", "<p class=\"none\">No target existed in this period.</p>");
+            return section(
+                "Targets",
+                html!("<p class=\"none\">No target existed in this period.</p>"),
+            );
         }
         // Targets without a group come last.
         let mut by_group: BTreeMap<(bool, Option<&Name>), Vec<&TargetReport>> = BTreeMap::new();
@@ -131,40 +140,40 @@ impl Report {
         }
 
         let calendar = Calendar::new(self);
-        let mut bodies = String::new();
+        let mut bodies = Html::default();
         for ((_, group), targets) in &by_group {
-            bodies += "<tbody>";
+            bodies += html!("<tbody>");
             if by_group.len() > 1 {
-                bodies += &self.group_row(*group, targets);
+                bodies += self.group_row(*group, targets);
             }
             for target in targets {
-                bodies += &format!(
+                bodies += html!(
                     "<tr><th scope=\"row\">{}{}</th>{}<td>{}</td></tr>\n",
                     target.name,
-                    if target.removed { " <i>(removed)</i>" } else { "" },
+                    if target.removed { html!(" <i>(removed)</i>") } else { html!("") },
                     self.figure_cells(&target.all),
                     calendar.strip(&target.ledger)
                 );
             }
-            bodies += "</tbody>";
+            bodies += html!("</tbody>");
         }
 
-        let head = format!(
+        let head = html!(
             "<th>Target</th><th>Uptime</th><th>Outages</th><th>Down</th><th>Excluded</th>\
              <th>Unobserved</th><th>{}</th>",
             calendar.axis()
         );
         let table =
-            format!("<table class=\"targets\"><thead><tr>{head}</tr></thead>{bodies}</table>");
-        section("Targets", &(legend() + &table))
+            html!("<table class=\"targets\"><thead><tr>{}</tr></thead>{}</table>", head, bodies);
+        section("Targets", legend() + table)
     }
 
-    fn group_row(&self, group: Option<&Name>, targets: &[&TargetReport]) -> String {
+    fn group_row(&self, group: Option<&Name>, targets: &[&TargetReport]) -> Html {
         let total = match self.groups.iter().find(|(name, _)| Some(name) == group) {
             Some((_, total)) => total.clone(),
             None => sum_of(targets.iter().copied()),
         };
-        format!(
+        html!(
             "<tr class=\"group\"><th scope=\"rowgroup\">{}</th>{}<td>{}</td></tr>\n",
             group.map_or("No group", Name::as_str),
             self.figure_cells(&total),
@@ -173,29 +182,31 @@ impl Report {
     }
 
     /// Formats the table cells for uptime, outage count, downtime, excluded and unobserved time.
-    fn figure_cells(&self, stats: &ReportStats) -> String {
+    fn figure_cells(&self, stats: &ReportStats) -> Html {
         let outages = match stats.uptime.outages.len() {
-            0 => DASH.to_string(),
-            count => format_count(count as u64),
+            0 => dash(),
+            count => Html::text(format_count(count as u64)),
         };
         let cells = [
             self.uptime_html(stats),
             outages,
-            length_or(stats.time.down_ms, DASH),
-            length_or(stats.time.excluded_ms, DASH),
-            length_or(stats.time.unobserved_ms, DASH),
+            length_or(stats.time.down_ms, dash()),
+            length_or(stats.time.excluded_ms, dash()),
+            length_or(stats.time.unobserved_ms, dash()),
         ];
-        cells.map(|cell| format!("<td>{cell}</td>")).concat()
+        cells.into_iter().map(|cell| element("td", cell)).collect()
     }
 
-    fn uptime_html(&self, stats: &ReportStats) -> String {
+    fn uptime_html(&self, stats: &ReportStats) -> Html {
         let mark = if stats.excluded_afterwards_ms > 0 { LATE_MARK } else { "" };
-        format!("{}<sup>{mark}</sup>", percent_html(self.uptime_of(stats)))
+        html!("{}<sup>{}</sup>", percent_html(self.uptime_of(stats)), mark)
     }
 }
 
-/// The content of a cell that has no value.
-const DASH: &str = "<i>–</i>";
+/// Returns the content of a cell that has no value.
+fn dash() -> Html {
+    html!("<i>–</i>")
+}
 
 fn sum_of<'r>(targets: impl IntoIterator<Item = &'r TargetReport>) -> ReportStats {
     let mut total = ReportStats::default();
@@ -205,38 +216,38 @@ fn sum_of<'r>(targets: impl IntoIterator<Item = &'r TargetReport>) -> ReportStat
     total
 }
 
-fn section(title: &str, content: &str) -> String {
-    format!("<section><h2>{title}</h2>{content}</section>\n")
+fn section(title: &str, content: Html) -> Html {
+    html!("<section><h2>{}</h2>{}</section>\n", title, content)
 }
 
-fn figure(label: &str, value: &str, note: &str) -> String {
-    format!("<div><dt>{label}</dt><dd><strong>{value}</strong>{note}</dd></div>")
+fn figure(label: &str, value: impl ToHtml, note: &str) -> Html {
+    html!("<div><dt>{}</dt><dd><strong>{}</strong>{}</dd></div>", label, value, note)
 }
 
 /// Formats a ratio as a percentage with two decimals. It is truncated rather than rounded, so that
 /// 99.999% doesn't show as 100%.
-fn percent_html(share: Ratio) -> String {
+fn percent_html(share: Ratio) -> Html {
     match share.hundredths() {
-        None => DASH.to_string(),
-        Some(10_000) => "100%".to_string(),
-        Some(hundredths) => format!("{}%", percent(hundredths)),
+        None => dash(),
+        Some(10_000) => html!("100%"),
+        Some(hundredths) => html!("{}%", percent(hundredths)),
     }
 }
 
 /// Formats a duration in at most two units, such as `3 h 12 min`.
-fn length_html(ms: u64) -> String {
+fn length_html(ms: u64) -> Html {
     if (1..1_000).contains(&ms) {
-        return "&lt; 1 s".to_string();
+        return Html::text("< 1 s");
     }
     let text = length_text(ms);
     let parts = text.split_inclusive(char::is_alphabetic).map(|part| {
         let (number, unit) = part.split_at(part.len() - 1);
         format!("{number} {}", if unit == "m" { "min" } else { unit })
     });
-    parts.collect::<Vec<String>>().join(" ")
+    Html::join(parts.map(Html::text), " ")
 }
 
 /// Like [`length_html`], but returns `if_zero` for an empty duration.
-fn length_or(ms: u64, if_zero: &str) -> String {
-    if ms == 0 { if_zero.to_string() } else { length_html(ms) }
+fn length_or(ms: u64, if_zero: impl ToHtml) -> Html {
+    if ms == 0 { html!("{}", if_zero) } else { length_html(ms) }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::html::{Html, html};
 use crate::base::time_zone::Date;
 use crate::base::units::pluralize;
 use crate::manager::history::report::ledger::{Ledger, TimeTotals};
@@ -122,22 +123,26 @@ impl Calendar {
     }
 
     /// Draws the date labels above the uptime bars, a whole number of weeks apart.
-    pub fn axis(&self) -> String {
+    pub fn axis(&self) -> Html {
         let step = self.positions().div_ceil(7 * LABELS_MAX) * 7;
-        let mut labels = String::new();
+        let mut labels = Html::default();
         for (index, (date, _)) in self.days.iter().enumerate().step_by(step) {
             let x = index as f64 * 100.0 / self.positions() as f64;
             // Skip labels near the right edge, because they would be clipped.
             if x < 86.0 {
-                labels += &format!("<text x=\"{x:.1}%\" y=\"11\">{}</text>", date.day_and_month());
+                labels += html!(
+                    "<text x=\"{}%\" y=\"11\">{}</text>",
+                    format_args!("{x:.1}"),
+                    date.day_and_month()
+                );
             }
         }
-        format!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{labels}</svg>")
+        html!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{}</svg>", labels)
     }
 
     /// Draws a target's daily uptime bars. All bars of one kind share a single SVG path, whose dash
     /// pattern creates the gaps between days.
-    pub fn strip(&self, ledger: &Ledger) -> String {
+    pub fn strip(&self, ledger: &Ledger) -> Html {
         let mut paths = BTreeMap::<Bar, String>::new();
         let mut failed_days = 0;
         let days = self.days.iter().map(|(_, span)| Bar::for_day(ledger.totals(*span), self.rule));
@@ -153,28 +158,29 @@ impl Calendar {
             x += width;
         }
 
-        let mut content = String::new();
+        let mut content = Html::default();
         for (bar, data) in paths {
-            content += &format!("<path class=\"{}\" d=\"{data}\"/>", bar.css_class());
+            content += html!("<path class=\"{}\" d=\"{}\"/>", bar.css_class(), data);
         }
-        format!(
+        html!(
             "<svg role=\"img\" aria-label=\"{} with downtime\" class=\"strip\" viewBox=\"0 0 {} 20\" \
-             preserveAspectRatio=\"none\">{content}</svg>",
+             preserveAspectRatio=\"none\">{}</svg>",
             pluralize(failed_days, "day"),
             self.positions() * PITCH,
+            content
         )
     }
 }
 
 /// Formats the HTML legend that explains each style of bar.
-pub(super) fn legend() -> String {
-    let mut items = String::new();
+pub(super) fn legend() -> Html {
+    let mut items = Html::default();
     for bar in Bar::ALL {
-        items += &format!(
+        items += html!(
             "<li><svg aria-hidden=\"true\" viewBox=\"0 0 6 20\"><path class=\"{}\" d=\"M0 10h6\"/></svg>{}</li>",
             bar.css_class(),
             bar.meaning()
         );
     }
-    format!("<ul class=\"legend\">{items}</ul>")
+    html!("<ul class=\"legend\">{}</ul>", items)
 }
