@@ -275,8 +275,7 @@ impl Export {
         let fleet = manager.fleet();
         // If the export selects only whole groups, hide the agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
-        let selection =
-            if has_only_groups { fleet.select(&self.rule.targets) } else { Selection::default() };
+        let subscribed = fleet.select(&self.rule.targets);
 
         let records_per_run = (BATCH_RECORDS / tail.positions.len().max(1)).max(10);
         tail.poll(records_per_run, |entry| {
@@ -295,10 +294,10 @@ impl Export {
             });
             matcher.update(entry.agent, &fleet.catalogue);
             matcher.observe(entry.epoch, &record, manager_time(record.at));
-            if selection.has_agent(entry.agent) {
+            if !has_only_groups || subscribed.has_agent(entry.agent) {
                 *results +=
                     self.rule.write(text, entry.agent, &record, manager_time, |name, at| {
-                        exported_name(matcher, name, at)
+                        exported_name(matcher, &subscribed, name, at)
                     });
             }
             let is_full = text.len() >= BATCH_BYTES;
@@ -427,9 +426,20 @@ fn whole_lines(text: &str, bytes_max: usize) -> &str {
 
 /// Returns the target name and group under which a result is exported. Returns `None` if the target
 /// was removed with `remove --with-data`, which hides its results.
-fn exported_name(matcher: &Matcher, name: &Name, at: Wall) -> Option<(Name, Option<Name>)> {
+fn exported_name(
+    matcher: &Matcher,
+    selection: &Selection,
+    name: &Name,
+    at: Wall,
+) -> Option<(Name, Option<Name>)> {
     match matcher.find(name, at) {
-        Match::Target(target) => Some((target.label.clone(), target.group_at(at).cloned())),
+        Match::Target(target) => {
+            let group = target.group_at(at);
+            let name = selection
+                .former_name(target, group)
+                .filter(|_| group != target.group_at(Wall::LAST));
+            Some((name.unwrap_or(&target.label).clone(), group.cloned()))
+        }
         Match::Unassigned => Some((name.clone(), None)),
         Match::Forgotten => None,
     }

@@ -55,6 +55,12 @@ pub struct Outage {
 }
 
 impl Outage {
+    /// Returns the outage under the name `target`, without its cause and its agents.
+    pub(crate) fn anonymous(&self, target: &Name) -> Outage {
+        let Outage { from, until, ms, .. } = *self;
+        Outage { target: target.clone(), from, until, ms, cause: None, agents: Vec::new() }
+    }
+
     /// Writes the outage's JSON fields that appear both in reports and in the HTTP API.
     pub(crate) fn write(&self, o: &mut Object<'_>) {
         let cause = self.cause.as_ref();

@@ -3,9 +3,6 @@
 //!
 //! While there is less than about two days of history, most hourly bars would be empty, so the
 //! table shows one bar per recent probe instead.
-//!
-//! Public views omit any text that could contain an address or an agent's
-//! name.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -81,18 +78,15 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     }
 }
 
-/// Returns the HTML notes on a target's failure and certificate. Empty in public views.
+/// Returns the HTML notes on a target's failure and certificate, which are for the operator.
 pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
-    if view.is_public() {
-        return Html::default();
-    }
-    let Some(target) = view.find(status.name.as_str()) else {
+    let (Some(operator), Some(target)) = (&view.operator, view.find(status.name.as_str())) else {
         return Html::default();
     };
 
     let mut parts = vec![notes(status, &view.agents, view.now, &view.zone)];
     if status.state == State::Slow {
-        let rules = view.names.fleet.rules_of(view.config(target));
+        let rules = operator.fleet.rules_of(operator.config(target));
         parts.extend(describe_slow_criteria(&rules, status.loss, |limit: Duration| {
             format!("{} ms", format_ms(Some(limit.as_micros() as u64)))
         }));
@@ -288,12 +282,8 @@ pub struct UptimeSummary {
 impl UptimeSummary {
     /// Returns a target's uptime as seen by `agent`, or by all agents if that is `None`.
     pub fn new(view: &View, target: &Name, agent: Option<&Name>) -> UptimeSummary {
-        let sums = view.trends.lock_data();
-        let now = view.now;
-        let name = view.fleet_name(target);
-        let [day, month] =
-            [1, 30].map(|days| sums.past.uptime_of(name, agent, days, now, &view.names.part));
-        UptimeSummary { since: sums.past.since(name, &view.names.part), day, month }
+        let [day, month] = [1, 30].map(|days| view.uptime(target, agent, days));
+        UptimeSummary { since: view.history_start(target), day, month }
     }
 
     pub fn sum(parts: impl Iterator<Item = UptimeSummary>) -> UptimeSummary {
@@ -377,17 +367,11 @@ impl<'v> Table<'v> {
         }
         let mut totals = vec![Bar::default(); BARS];
         for target in targets {
-            for (total, bar) in totals.iter_mut().zip(self.bars(target, None)) {
+            for (total, bar) in totals.iter_mut().zip(self.view.bars(target, None, self.bar_unit)) {
                 total.merge(&bar);
             }
         }
         history_strip(&totals, self.bars_before_history(summary), self.bar_unit, false)
-    }
-
-    fn bars(&self, target: &Name, agent: Option<&Name>) -> Vec<Bar> {
-        let view = self.view;
-        let target = view.fleet_name(target);
-        view.trends.lock_data().past.bars(target, agent, self.bar_unit, view.now, &view.names.part)
     }
 
     /// Returns the number of leading uptime bars that cover the time before the recorded history
@@ -418,7 +402,7 @@ impl<'v> Table<'v> {
             let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
             probe_strip(row.map_or(&[], |row| &row.recent))
         } else {
-            let bars = self.bars(status.name, agent);
+            let bars = self.view.bars(status.name, agent, self.bar_unit);
             history_strip(
                 &bars,
                 self.bars_before_history(&summary),
@@ -449,8 +433,9 @@ impl<'v> Table<'v> {
     /// silence the target.
     fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> Html {
         let mut parts = Vec::new();
-        if has_address && !self.view.is_public() && class(status) <= StateClass::Slow {
-            parts.push(Html::text(status.address));
+        if has_address && class(status) <= StateClass::Slow {
+            let target = self.view.find(status.name.as_str());
+            parts.extend(target.and_then(|target| self.view.address(target)).map(Html::text));
         }
         parts.push(notes_html(self.view, status));
 

@@ -5,16 +5,16 @@
 
 use std::time::Duration;
 
-use super::View;
 use super::components::format_ms;
+use super::{ListedTarget, View};
 use crate::base::html::{Html, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::{LocalTime, Zone};
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::history::window::Outage;
+use crate::model::Wall;
 use crate::model::stats::RecentStats;
 use crate::model::stats::charts::Series;
-use crate::model::{Name, Wall};
 
 /// Maximum number of lines in the chart. Each line shows one agent.
 const LINES_MAX: usize = 6;
@@ -91,17 +91,17 @@ impl LatencyAxis {
 /// Draws the chart for `range`. `since` is the start of the target's history.
 pub fn render(
     view: &View,
+    target: &ListedTarget,
     status: &TargetStatus<'_>,
     range: Series,
     since: Wall,
     outages: &[Outage],
 ) -> Html {
     let time_axis = TimeAxis::new(range, since, view.now);
-    let target = view.fleet_name(status.name);
+
     let rows = &status.rows[..status.rows.len().min(LINES_MAX)];
     let mut lines = Vec::new();
-    for row in rows {
-        let mut line = latencies(view, target, &row.agent, range);
+    for (row, mut line) in rows.iter().zip(view.latencies(target, range, LINES_MAX)) {
         // Draw only completed buckets, so that the chart changes at most once per bucket.
         line.pop();
         line.drain(..line.len().min(time_axis.skipped));
@@ -127,7 +127,7 @@ pub fn render(
 
     let bands: Html = outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
     let mut labels = time_labels(&time_axis, &view.zone);
-    if !view.is_public() {
+    if !view.agents.is_empty() {
         labels += line_labels(rows, &lines, &latency_axis);
     }
     html!(
@@ -142,26 +142,6 @@ pub fn render(
         high = latency_axis.label(3, " ms"),
         labels = labels,
     )
-}
-
-/// Returns the median latency of each time bucket in microseconds, or 0 if no probe succeeded.
-///
-/// There is a separate series for each group that the target has been in, and for each machine that
-/// has run under this agent name. If there are several series, each bucket gets the highest of
-/// their medians.
-fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
-    let trend_data = view.trends.lock_data();
-    let mut all_series = trend_data
-        .past
-        .counts(target, agent, &view.names.part)
-        .map(|counts| counts.latencies(range, view.now));
-    let mut merged = all_series.next().unwrap_or_default();
-    for series in all_series {
-        for (highest, us) in merged.iter_mut().zip(series) {
-            *highest = us.max(*highest);
-        }
-    }
-    merged
 }
 
 /// Draws an outage as a band, or returns `None` if it is outside the chart.

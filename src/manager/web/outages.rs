@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use super::components::{format_elapsed, seen_by};
-use super::public_names::DisplayNames;
-use super::{Result, View, Web};
+
+use super::{Result, View};
 use crate::base::crypto::sha256;
 use crate::base::html::{Html, html};
 use crate::base::text::hex;
 use crate::base::units::timestamp;
 use crate::manager::history::window::Outage;
-use crate::model::config::Selection;
+
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
 use crate::net::http::reply::{ATOM, Reply};
@@ -22,60 +22,22 @@ use crate::net::http::reply::{ATOM, Reply};
 pub const RECENT: Duration = Duration::from_secs(30 * 86_400);
 const ENTRIES_MAX: usize = 50;
 
-/// Returns the selected targets' outages within `window`, newest first.
-///
-/// # Errors
-///
-/// Fails with status 503 while the history is still being read.
-pub fn within(
-    view: &View,
-    selection: &Selection,
-    is_shown: impl Fn(&Name) -> bool,
-    window: Span,
-) -> Result<Vec<Outage>> {
-    let sums = view.trends.lock_data();
-    if !sums.is_complete {
-        return Err(Reply::text(503, "the history is still being read"));
-    }
-    Ok(sums.past.outages(window, selection, is_shown))
-}
-
-/// Returns the recent outages that the viewer may see. Public views omit causes and agents.
+/// Returns the recent outages of one or all of the view's targets, newest first.
 pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
     let from = view.now.before(RECENT);
-    let selected = target.map(|target| view.fleet_name(target));
-    let mut outages = within(
-        view,
-        &view.names.part,
-        |name| {
-            let is_visible = if view.is_public() {
-                view.names.public_names.contains_key(name)
-            } else {
-                // Skip removed targets, because they have no page to link to.
-                view.find_by_display_name(name.as_str()).is_some()
-            };
-            is_visible && selected.is_none_or(|selected| selected == name)
-        },
-        Span { from, until: view.now },
-    )?;
+    let mut outages = view.outages(target, Span { from, until: view.now })?;
     // Drop outages that began before the window, because their start time is unknown.
     outages.retain(|outage| outage.from > from);
-    if view.is_public() {
-        for outage in &mut outages {
-            outage.target = view.names.public_names[&outage.target].clone();
-            outage.cause = None;
-            outage.agents.clear();
-        }
-    }
     Ok(outages)
 }
 
 /// Handles `/feed.atom`.
-pub fn feed(web: &Web, view: &View) -> Result {
+pub fn feed(view: &View) -> Result {
     let mut outages = recent(view, None)?;
     outages.truncate(ENTRIES_MAX);
-    let title = view.names.fleet.page.title.as_deref().unwrap_or("tcpmon");
-    Ok(Reply::new(ATOM, feed_xml(web.core.identity.id, title, &outages, &view.names, web.started)))
+    let public_name = |name: &Name| view.public_name(name.as_str()).unwrap_or(name).clone();
+    let feed = feed_xml(view.manager_id, view.title(), &outages, public_name, view.manager_started);
+    Ok(Reply::new(ATOM, feed))
 }
 
 /// Formats the Atom feed. If there are no outages, `since` is used as the feed's update time. Entry
@@ -84,11 +46,14 @@ fn feed_xml(
     manager: Id,
     title: &str,
     outages: &[Outage],
-    names: &DisplayNames,
+    public_name: impl Fn(&Name) -> Name,
     since: Wall,
 ) -> String {
     let updated = outages.iter().map(last_changed).max().unwrap_or(since);
-    let entries: Html = outages.iter().map(|outage| entry_xml(manager, outage, names)).collect();
+    let entries: Html = outages
+        .iter()
+        .map(|outage| entry_xml(manager, outage, &public_name(&outage.target)))
+        .collect();
     html!(
         include_str!("feed.xml"),
         id = uuid_urn(&manager.to_string()),
@@ -101,9 +66,9 @@ fn feed_xml(
 
 /// Formats an outage as an Atom entry. The entry's ID is derived from the manager's ID, the
 /// target's public name and the outage's start, so it doesn't change when the outage ends.
-fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> Html {
+fn entry_xml(manager: Id, outage: &Outage, public_name: &Name) -> Html {
     let Outage { target, from, agents, .. } = outage;
-    let public_name = names.public_names.get(target).unwrap_or(target);
+
     let state = match outage.until {
         None => "is down".to_string(),
         Some(_) => format!("was down for {}", format_elapsed(Duration::from_millis(outage.ms))),
@@ -187,13 +152,8 @@ mod tests {
     #[test]
     fn a_feed_is_valid_xml_whatever_its_texts_contain() {
         let title = "A <b> & 'c'\u{fffe}";
-        let one = feed_xml(
-            Id(7),
-            title,
-            &[outage(Some(240_000)), outage(None)],
-            &DisplayNames::default(),
-            Wall(1),
-        );
+        let one =
+            feed_xml(Id(7), title, &[outage(Some(240_000)), outage(None)], Name::clone, Wall(1));
         assert_eq!(left_open(&one), [""; 0], "{one}");
         assert!(one.contains("<title>A &lt;b&gt; &amp; &#39;c&#39;\u{fffd}: outages</title>"));
         assert!(one.contains(
@@ -202,7 +162,7 @@ mod tests {
         assert!(one.contains("<title>web was down for 4 min</title>"), "{one}");
         assert!(one.contains("<title>web is down</title>"), "{one}");
         assert!(one.contains("<updated>2026-12-01T22:04:00.000Z</updated>\n<author>"), "{one}");
-        let none = feed_xml(Id(7), "x", &[], &DisplayNames::default(), Wall(0));
+        let none = feed_xml(Id(7), "x", &[], Name::clone, Wall(0));
         assert_eq!(left_open(&none), [""; 0], "{none}");
         assert!(none.contains("<updated>1970-01-01T00:00:00.000Z</updated>"), "{none}");
         assert_eq!(left_open("<?xml?><feed><a></feed>"), ["feed", "a"]);
@@ -211,7 +171,7 @@ mod tests {
     #[test]
     fn an_outage_keeps_its_id_when_it_ends() {
         let ids = |outage, manager| {
-            let text = feed_xml(Id(manager), "x", &[outage], &DisplayNames::default(), Wall(0));
+            let text = feed_xml(Id(manager), "x", &[outage], Name::clone, Wall(0));
             let ids: Vec<String> =
                 text.split("<id>").skip(1).map(|t| t[..45].to_string()).collect();
             ids

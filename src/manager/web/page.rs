@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use super::query::Query;
-use super::{Result, View, Web};
+use super::{Result, View, Web, cached_page};
 use crate::base::crypto::{base64_string, sha256};
 use crate::base::html::{Html, element, html};
 use crate::base::json::Field;
@@ -93,18 +93,17 @@ impl Page {
 }
 
 /// Renders the status page or a target's page as a complete document.
-pub fn document(web: &Web, view: &View, query: &Query) -> Result {
-    let page = web.page(view, query)?;
+pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
+    let page = cached_page(view, query)?;
     // The relative path to the status page.
     let root = if query.target.is_some() { "../" } else { "./" };
-    let footer_links: &[(&str, &str)] = if !view.is_public() {
-        &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
-    } else if view.grant != Grant::Public {
-        &[("report", "monthly report")]
-    } else if web.access.has_login() {
-        &[("login", "log in")]
-    } else {
-        &[]
+    let footer_links: &[(&str, &str)] = match view.grant {
+        Grant::Everything => {
+            &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
+        }
+        Grant::Group(_) => &[("report", "monthly report")],
+        Grant::Public if has_login => &[("login", "log in")],
+        Grant::Public => &[],
     };
     let mut links = Html::default();
     for (path, text) in footer_links {
@@ -116,7 +115,7 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
         include_str!("page.html"),
         title = page.title,
         root = root,
-        name = view.names.fleet.page.title.as_deref().unwrap_or("tcpmon"),
+        name = view.title(),
         colour = match page.class {
             Some(StateClass::Down) => "d93a2e",
             Some(StateClass::Slow) => "cc8400",
@@ -126,7 +125,7 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
         style = Html::literal(STYLE),
         note = match &query.target {
             Some(_) => html!("<a href=\"../\">All targets</a>"),
-            None => Html::text(&view.names.fleet.page.note),
+            None => Html::text(view.note()),
         },
         clock = now.minute(),
         offset_s = now.offset_s(),
@@ -206,7 +205,7 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, request: &Request) -> Answer
             }
             // End the stream if the page's target has been removed. Otherwise this loop would have
             // nothing to write, and so would never notice that the client has disconnected.
-            let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
+            let page = cached_page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
             events.send("cells", &changed_cells(&sent.cells, &page.cells).json())?;
             sent = page;
             clock::sleep(UPDATE_INTERVAL);

@@ -6,6 +6,7 @@
 //! derive it from the address.
 
 use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
@@ -13,8 +14,8 @@ use crate::base::text::hex;
 use crate::manager::board::Event;
 use crate::manager::history::trends::Cached;
 use crate::model::Name;
-use crate::model::alert::Subject;
-use crate::model::config::{Fleet, FleetTarget, PageSettings, Selection};
+use crate::model::alert::{Change, Subject};
+use crate::model::config::{Catalogue, Fleet, FleetTarget, PageSettings, Selection};
 use crate::model::key::Identity;
 use crate::model::maintenance::any_matches;
 
@@ -54,9 +55,10 @@ impl DisplayNames {
     /// Builds the display names for a fleet. The public page's pseudonyms are derived from the
     /// `manager` identity, which may be `None` if there is no public page.
     pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> DisplayNames {
+        let catalogue = Arc::clone(&fleet.catalogue);
         DisplayNames::build(fleet, |target| {
             let manager = manager?;
-            if target.is_named_by_address() {
+            if reveals_address(target, &catalogue) {
                 Some(pseudonym(&target.name, manager))
             } else {
                 Some(target.name.clone())
@@ -122,11 +124,11 @@ impl DisplayNames {
         self.fleet_names.get(name).map_or(name, Name::as_str)
     }
 
-    /// Returns a copy of `event` that uses the target's public name. Returns `None` if the event is
-    /// not about a publicly visible target.
-    pub fn public_event(&self, event: &Event) -> Option<Arc<Event>> {
-        let mut event = event.clone();
-        let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };
+    /// Returns the change that `event` reports, under the target's public name. Returns `None` if
+    /// the event is not about a publicly visible target.
+    pub fn public_change(&self, event: &Event) -> Option<Change> {
+        let mut change = event.change.clone()?;
+        let Subject::Target(target) = &mut change.subject else { return None };
         // Look up the target as it was at the time of the event, because its name or group may have
         // changed since then.
         let label = match self.fleet.catalogue.holder(target, event.at) {
@@ -135,7 +137,7 @@ impl DisplayNames {
             None => &*target,
         };
         *target = self.public_names.get(label)?.clone();
-        Some(Arc::new(event))
+        Some(change)
     }
 }
 
@@ -154,6 +156,31 @@ fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
     positions
 }
 
+/// Returns whether a target's name was derived from an address, even if the target's host, port or
+/// kind of check has changed since.
+fn reveals_address(target: &FleetTarget, catalogue: &Catalogue) -> bool {
+    if target.is_named_by_address() {
+        return true;
+    }
+    let name = target.name.as_str();
+    let Some((host, suffix)) = name.rsplit_once('-') else { return false };
+    let port = suffix.parse::<u16>().ok();
+    if port.is_none() && !matches!(suffix, "ping" | "dns") {
+        return false;
+    }
+    // DNS checks of the same name server are numbered.
+    let (host, port) = host.strip_suffix("-dns").map_or((host, port), |host| (host, None));
+    if host.replace('-', ":").parse::<IpAddr>().is_ok() {
+        return true;
+    }
+    let former = catalogue.listed(&target.name).into_iter().flat_map(|known| known.endpoints());
+    former.chain([&target.address]).any(|endpoint| {
+        // A name such as `web-1` for `web:80` was chosen by hand.
+        let is_derived = host.contains('.') || port.is_none_or(|port| port == endpoint.port);
+        is_derived && endpoint.host.to_string().replace([':', '%'], "-") == host
+    })
+}
+
 fn pseudonym(name: &Name, manager: &Identity) -> Name {
     let bytes = manager.derive(&format!("public name of {name}"));
     let digits = hex::encode(&bytes[..6]);
@@ -168,7 +195,7 @@ mod tests {
     #[test]
     fn only_targets_named_after_their_address_get_another_name() {
         let text = r#"{"targets": ["10.0.0.7:443", "10.0.0.8:443", "www.example.org:443", "nas 10.0.0.7:445",
-            {"name": "10.0.0.9-22", "address": "10.0.0.9:22"}, {"name": "10.0.0.9-23", "address": "h:23"}],
+            {"name": "10.0.0.9-22", "address": "10.0.0.9:22"}, {"name": "web-1", "address": "web:23"}],
             "page": {"hide": ["10.0.0.8*"]}}"#;
         let fleet = Arc::new(parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
         let [first, second] = [1, 2].map(|secret| {
@@ -189,8 +216,33 @@ mod tests {
         );
         assert_eq!(
             [&first[1], &first[3], &first[5]],
-            [&None, &Some("nas".into()), &Some("10.0.0.9-23".into())]
+            [&None, &Some("nas".into()), &Some("web-1".into())]
         );
         assert!(first[0] != first[2] && first[0] != second[0]);
+    }
+
+    #[test]
+    fn a_name_still_reveals_an_address_after_the_target_has_moved() {
+        for (name, before, after, expected) in [
+            ("10.0.0.7-443", "h:1", "h:1", true),
+            ("2001-db8--7-443", "h:1", "h:1", true),
+            ("10.0.0.7-ping", "h:1", "h:1", true),
+            ("10.0.0.7-dns-2", "h:1", "h:1", true),
+            ("db.internal-5432", "db.internal:1", "db.internal:1", true),
+            ("db.internal-5432", "db.internal:5432", "h:5432", true),
+            ("nas-445", "nas:445", "nas:446", true),
+            ("web-1", "web:80", "web:81", false),
+            ("shop.eu-1", "h:80", "h:81", false),
+            ("nas", "nas:445", "nas:446", false),
+        ] {
+            let mut fleet = Fleet::default();
+            for (at, address) in [(1_000, before), (2_000, after)] {
+                let text = format!(r#"{{"targets":[{{"name":"{name}","address":"{address}"}}]}}"#);
+                let edited = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+                fleet = Fleet { catalogue: fleet.catalogue, ..edited };
+                fleet.update_catalogue(crate::model::Wall(at));
+            }
+            assert_eq!(reveals_address(&fleet.targets[0], &fleet.catalogue), expected, "{name}");
+        }
     }
 }

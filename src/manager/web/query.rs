@@ -62,8 +62,7 @@ impl Query {
         self.state.is_some() || !self.search.is_empty()
     }
 
-    /// Returns whether a target passes the state filter and the text search. In a public view, the
-    /// search ignores the target's address.
+    /// Returns whether a target passes the state filter and the text search.
     pub fn matches(&self, view: &View, target: &ListedTarget) -> bool {
         if self.state.is_some_and(|state| state != target.class()) {
             return false;
@@ -71,11 +70,13 @@ impl Query {
         if self.search.is_empty() {
             return true;
         }
-        let config = view.config(target);
-        let mut names =
-            [view.display_name(target)].into_iter().chain(&config.group).chain(&config.tags);
+
+        let mut names = [view.display_name(target)]
+            .into_iter()
+            .chain(view.group(target))
+            .chain(view.tags(target));
         names.any(|name| self.matches_text(name.as_str()))
-            || (!view.is_public() && self.matches_text(&config.full_address().to_string()))
+            || view.address(target).is_some_and(|address| self.matches_text(&address))
     }
 
     fn matches_text(&self, text: &str) -> bool {

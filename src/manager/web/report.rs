@@ -5,15 +5,14 @@
 
 use std::str::FromStr;
 
-use super::api::{bad_request, requested_patterns, requested_window, selected_part};
+use super::api::requested_window;
 use super::page::{hash_source, with_policy};
-use super::{Result, View, Web};
+use super::view::Selected;
+use super::{Result, View, bad_request};
 use crate::base::html::{Html, element, html};
 use crate::base::time_zone::Zone;
 use crate::manager::history::report::{self, Format, Report, ReportRequest, SINCE_DEFAULT};
-use crate::model::config::Selection;
-use crate::model::maintenance::{GROUP, Pattern};
-use crate::net::http::access::{self, Grant};
+
 use crate::net::http::reply::{HTML, JSON, Reply, TEXT};
 use crate::net::http::request::{Request, percent_encode};
 
@@ -23,20 +22,8 @@ const CSV: &str = "text/csv; charset=utf-8";
 ///
 /// Times are shown in the fleet's time zone, unless the report covers a single group that has its
 /// own time zone.
-pub fn page(web: &Web, view: &View, request: &Request) -> Result {
-    let (patterns, selection) = match &view.grant {
-        Grant::Public => return access::login(&view.grant),
-        Grant::Everything => {
-            (requested_patterns(&view.names, request)?, selected_part(&view.names, request)?)
-        }
-        Grant::Group(group) => {
-            let own_pattern = format!("{GROUP}{group}");
-            if request.query("target").is_some_and(|target| target != own_pattern) {
-                return Err(Reply::text(403, "target: this token covers only its own group"));
-            }
-            (own_pattern.parse().into_iter().collect(), Selection::of_group(group))
-        }
-    };
+pub fn page(view: &View, request: &Request) -> Result {
+    let selected = view.select(request.query("target"))?;
     let format = keyword(request, "format")?.unwrap_or(Format::Html);
     let lists_outages = match (request.query("outages"), format) {
         (None | Some("false"), _) => false,
@@ -44,12 +31,8 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
         _ => return Err(bad_request("outages", "expected true, together with format=csv")),
     };
 
-    let zone = web.core.fleet().zone_for(&patterns);
-    let period = requested_period(view, request, &zone)?;
-    let mut report = build(web, request, period, &patterns, &selection)?;
-    if view.is_public() {
-        report = report.without_private_details();
-    }
+    let period = requested_period(view, request, &selected.zone)?;
+    let report = build(view, request, period, &selected)?;
 
     Ok(match format {
         Format::Html => html_reply(report.html(navigation(&report, request))),
@@ -61,34 +44,28 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
 }
 
 /// Handles `/api/v1/report`, which returns the same document as `tcpmon-manager report --json`.
-pub fn api(web: &Web, view: &View, request: &Request) -> Result {
-    let patterns = requested_patterns(&view.names, request)?;
-    let selection = selected_part(&view.names, request)?;
-    let zone = view.names.fleet.zone_for(&patterns);
+pub fn api(view: &View, request: &Request) -> Result {
+    let selected = view.select(request.query("target"))?;
     let period = if request.query("month").is_some() {
-        requested_period(view, request, &zone)?
+        requested_period(view, request, &selected.zone)?
     } else {
         let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
-        ReportRequest::new(window, view.now, zone)
+        ReportRequest::new(window, view.now, selected.zone.clone())
     };
-    Ok(Reply::new(JSON, build(web, request, period, &patterns, &selection)?.json()))
+    Ok(Reply::new(JSON, build(view, request, period, &selected)?.json()))
 }
 
-/// Builds the report for `period`. `selection` holds the targets that `patterns` select.
+/// Builds the report for `period`, with the request's rule for unobserved time.
 fn build(
-    web: &Web,
+    view: &View,
     request: &Request,
-    period: ReportRequest,
-    patterns: &[Pattern],
-    selection: &Selection,
+    mut period: ReportRequest,
+    selected: &Selected,
 ) -> Result<Report> {
-    let fleet = web.core.fleet();
-    let mut report_request = period.for_customer(&fleet, patterns);
     if let Some(rule) = keyword(request, "unobserved")? {
-        report_request.unobserved = rule;
+        period.unobserved = rule;
     }
-    let _guard = web.reading.lock().expect("the history lock is not poisoned");
-    Ok(report::build(web.core.data(), &fleet, report_request, selection)?)
+    view.report(period, selected)
 }
 
 /// Returns a report request for the period given by `month`, or by `since` and `until`.

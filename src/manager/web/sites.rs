@@ -1,7 +1,5 @@
 //! The parts of the status page that show the availability, packet loss and outages of sites. A
 //! site is the location of one agent.
-//!
-//! These parts contain agent names, so they are omitted from public pages and from group pages.
 
 use super::View;
 use super::components::{format_elapsed, format_uptime, list_item, time_element};
@@ -13,19 +11,15 @@ use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::manager::history::sites::{SiteReport, newest_outages};
 use crate::model::alert::{Change, Subject};
-use crate::model::config::Selection;
+
 use crate::model::maintenance::Span;
 
 /// Maximum number of site outages on the page.
 const OUTAGES_MAX: usize = 10;
 
-/// Returns the recent availability of each agent's location. The list is empty for public viewers.
+/// Returns the recent availability of each agent's location.
 pub fn recent(view: &View) -> Vec<SiteReport> {
-    if view.is_public() {
-        return Vec::new();
-    }
-    let window = Span { from: view.now.before(RECENT), until: view.now };
-    view.trends.lock_data().past.sites(window, &Selection::default(), view.now)
+    view.sites(Span { from: view.now.before(RECENT), until: view.now })
 }
 
 /// Returns short HTML snippets that state the uptime and the packet loss at the agent's site.

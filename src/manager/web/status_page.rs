@@ -2,7 +2,7 @@
 //! first), the agents and recent events.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
+
 use std::time::Duration;
 
 use super::components::{
@@ -11,7 +11,7 @@ use super::components::{
 };
 use super::page::Page;
 use super::query::Query;
-use super::{ListedTarget, View, Web, sites};
+use super::{ListedTarget, View, sites};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::{format_list, truncate};
 use crate::base::units::pluralize;
@@ -24,7 +24,7 @@ use crate::manager::display::locations::{
 };
 use crate::manager::history::sites::SiteReport;
 use crate::model::alert::{Change, Condition, EventKind, Subject};
-use crate::model::config::FleetTarget;
+
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
@@ -57,32 +57,32 @@ const ALERTS_HINT: &str = "<dt>Alerts</dt><dd>\"alerts\" in the fleet file, then
 /// A target on the current page.
 struct TargetRow<'v> {
     status: TargetStatus<'v>,
-    config: &'v FleetTarget,
+    target: &'v ListedTarget,
 }
 
 /// Renders the status page.
-pub fn render(web: &Web, view: &View, query: &Query) -> Page {
-    let total = total_uptime(view);
-    let has_silences = !view.is_public() && web.access.allows_writes();
+pub fn render(view: &View, query: &Query) -> Page {
+    let total = view.total_uptime();
+    let has_silences = view.operator.as_ref().is_some_and(|operator| operator.can_silence);
     let table = Table { has_silences, ..Table::new(view, query.by, &total) };
     let mut page = Page::default();
 
     let problems =
-        if query.has_filter() { Html::default() } else { current_problems(web, &table, &total) };
+        if query.has_filter() { Html::default() } else { current_problems(&table, &total) };
     add_verdict(&mut page, view, query, problems);
 
     if !view.targets.is_empty() {
-        add_targets(&mut page, web, &table, query);
+        add_targets(&mut page, &table, query);
     }
 
     let sites = sites::recent(view);
-    if !view.is_public() {
+    if let Some(operator) = &view.operator {
         // Suggest the next setup steps while the installation is new.
         if table.age < HOUR && view.agents.len() < 2 {
-            let notify = if view.names.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
+            let notify = if operator.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
             page.html += html!(include_str!("next.html"), notify = Html::literal(notify));
         }
-        let content = agent_list(view, &sites) + failing_receivers(&web.core.receivers.all());
+        let content = agent_list(view, &sites) + failing_receivers(&operator.receivers());
         page.add_live_element("a", "q", "section", &[("div", content)]);
         sites::add_outages(&mut page, view, &sites);
     }
@@ -99,15 +99,6 @@ pub fn render(web: &Web, view: &View, query: &Query) -> Page {
     page
 }
 
-/// Returns the combined uptime of all visible targets. It is cached, because there may be many.
-fn total_uptime(view: &View) -> Arc<UptimeSummary> {
-    let cache = if view.is_public() { &view.names.public_uptime } else { &view.names.total_uptime };
-    cache.lock().expect("the uptime cache is not poisoned").get(|| {
-        let names = view.targets.iter().map(|target| &view.config(target).name);
-        UptimeSummary::sum(names.map(|name| UptimeSummary::new(view, name, None)))
-    })
-}
-
 /// Returns whether a target needs attention: its state is not up, its certificate is due for
 /// renewal, or it has a partial outage.
 pub fn needs_attention(overall: &OverallStatus) -> bool {
@@ -118,16 +109,16 @@ pub fn needs_attention(overall: &OverallStatus) -> bool {
 /// come after any groups whose state is equally bad.
 fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v ListedTarget> {
     let mut targets: Vec<&ListedTarget> = targets.collect();
-    let group_count = targets.iter().map(|target| target.position.group_rank + 1).max();
+    let group_count = targets.iter().map(|target| target.group_rank() + 1).max();
     let mut worst = vec![StateClass::Up; group_count.unwrap_or_default()];
     for target in &targets {
-        let group = target.position.group_rank;
+        let group = target.group_rank();
         worst[group] = worst[group].min(target.class());
     }
 
     // The sort is stable, so targets that compare equal stay ordered by name.
     targets.sort_by_cached_key(|target| {
-        let group = target.position.group_rank;
+        let group = target.group_rank();
         (worst[group], group, target.class())
     });
     targets
@@ -193,8 +184,7 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: Html) {
 /// Returns the colour and heading of the status banner. `worst` is the most severe state of any
 /// target, and `count` is the number of targets in that state.
 fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) {
-    let is_partial =
-        !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_partly_down);
+    let is_partial = targets_in(view, worst).any(|target| target.overall.is_partly_down);
     let (colour, state) = match worst {
         StateClass::Up if is_partial => (StateClass::Slow, "up, but not from every location"),
         StateClass::Muted => (StateClass::Up, "muted, nothing is down"),
@@ -231,11 +221,9 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToH
 /// If an agent's problem explains why results are missing, returns a description such as
 /// `AGENT has lost its network`.
 fn missing_results_cause(view: &View) -> Option<String> {
-    if view.is_public() {
-        return None;
-    }
-    let affected: Vec<&FleetTarget> =
-        targets_in(view, StateClass::Unreachable).map(|target| view.config(target)).collect();
+    let operator = view.operator.as_ref()?;
+    let affected: Vec<_> =
+        targets_in(view, StateClass::Unreachable).map(|target| operator.config(target)).collect();
     let responsible = view
         .agents
         .iter()
@@ -243,10 +231,10 @@ fn missing_results_cause(view: &View) -> Option<String> {
     locations::describe_unavailable_agents(responsible)
 }
 
-/// Formats the number of locations that are probing, such as ` from 2 of 3 locations`. Empty in
-/// public views.
+/// Formats the number of locations that are probing, such as ` from 2 of 3 locations`. Empty if
+/// the view has no agents.
 fn from_locations(view: &View) -> String {
-    if view.is_public() {
+    if view.agents.is_empty() {
         return String::new();
     }
     let working = view
@@ -264,18 +252,14 @@ fn from_locations(view: &View) -> String {
 
 /// Formats the table of targets that currently have problems, worst and newest first. If there are
 /// none, formats a summary instead.
-fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Html {
+fn current_problems(table: &Table<'_>, total: &UptimeSummary) -> Html {
     let view = table.view;
-    let agents = if view.is_public() { &[][..] } else { &view.agents };
+    let agents = &view.agents;
     let lost_agents = locations::describe_unavailable_agents(agents.iter())
         .map(|description| html!("Seen{}: {}.", from_locations(view), description));
 
-    let mut problems: Vec<&ListedTarget> = view
-        .targets
-        .iter()
-        .filter(|target| target.overall.needs_attention())
-        .filter(|target| !view.is_public() || target.class() != StateClass::Up)
-        .collect();
+    let mut problems: Vec<&ListedTarget> =
+        view.targets.iter().filter(|target| target.overall.needs_attention()).collect();
     if problems.is_empty() {
         let summary = if view.targets.is_empty() {
             html!("Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>")
@@ -293,7 +277,7 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Html
     let mut out = problem_names(view, &problems);
     let omitted = problems.len().saturating_sub(PROBLEMS_MAX);
     problems.truncate(PROBLEMS_MAX);
-    let rows = web.agent_rows(view, &problems);
+    let rows = view.rows(&problems);
     let statuses: Vec<_> =
         rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
 
@@ -333,11 +317,10 @@ fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
     html!("<p class=\"{}\">{}</p>", class, Html::join(links, " "))
 }
 
-/// Formats a table with a row per target and a column per location. Public views omit the
-/// locations.
+/// Formats a table with a row per target and a column per visible location.
 fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
     let mut head = Html::default();
-    if !view.is_public() && view.agents.len() != 1 {
+    if view.agents.len() > 1 {
         head += html!("<thead><tr><td></td>");
         for location in &matrix.locations {
             let class = if location.is_lost { html!(" class=\"unreachable\"") } else { html!("") };
@@ -354,7 +337,7 @@ fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
     let class = row.class;
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
-    let fault = if view.is_public() { "" } else { &row.fault };
+    let fault = if view.agents.is_empty() { "" } else { &row.fault };
     html!(
         "<tr class=\"{}\"><th scope=\"row\">{}</th>{}<td>{}</td><td>{}</td></tr>",
         class,
@@ -382,7 +365,7 @@ fn target_link(target: &Name) -> Html {
 
 /// Adds the targets that match the query and belong on the requested page. The search filter goes
 /// above them, and the pagination links below.
-fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
+fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let view = table.view;
     let mut matching =
         sort_by_group(view.targets.iter().filter(|target| query.matches(view, target)));
@@ -395,11 +378,11 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
     let page_count = pages.len();
     let targets = sort_by_group(pages.nth(query.page - 1).unwrap_or_default().iter().copied());
 
-    let agent_rows = web.agent_rows(view, &targets);
+    let agent_rows = view.rows(&targets);
     let mut rows = Vec::new();
     for (target, agent_rows) in targets.iter().zip(&agent_rows) {
         if let Some(status) = TargetStatus::from_rows(agent_rows.iter()) {
-            rows.push(TargetRow { status, config: view.config(target) });
+            rows.push(TargetRow { status, target });
         }
     }
     add_groups(page, table, query, &rows);
@@ -447,14 +430,14 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
 /// unhealthy targets stays open, and only its healthy targets are collapsed.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
     let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
-    let has_groups = rows.iter().any(|row| row.config.group.is_some());
+    let has_groups = rows.iter().any(|row| table.view.group(row.target).is_some());
 
     page.html += html!("<div class=\"card\">");
-    for members in rows.chunk_by(|a, b| a.config.group == b.config.group) {
+    for members in rows.chunk_by(|a, b| a.target.group_rank() == b.target.group_rank()) {
         let (unhealthy, healthy): (Vec<_>, Vec<_>) =
             members.iter().partition(|row| needs_attention(&row.status));
         if has_groups {
-            let group = members[0].config.group.as_ref();
+            let group = table.view.group(members[0].target);
             open_group(page, table, query, group, may_collapse && unhealthy.is_empty());
         }
 
@@ -482,18 +465,16 @@ fn add_table<'r>(
     rows: impl IntoIterator<Item = &'r TargetRow<'r>>,
 ) {
     page.html += Html::literal(TABLE_HEAD);
-    for TargetRow { status, config } in rows {
+    for TargetRow { status, target } in rows {
         let name = status.name;
-        let mut keywords = config.tags.join(" ");
-        // Omit the address in public views. Also omit it if the target has a problem, because the
-        // details shown below the target already include the address.
-        let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
-        let address = if hides_address { String::new() } else { status.address.to_string() };
-        if hides_address && !table.view.is_public() {
-            // Add the hidden address to the search keywords, so that the page's filter can still
-            // find the target by its address.
-            keywords += &format!(" {}", status.address);
+        let mut keywords = table.view.tags(target).join(" ");
+        let mut address = table.view.address(target);
+        // The line below a target with a problem has its address already. Keep the address among
+        // the keywords, so that the page's filter still finds it.
+        if let Some(address) = address.take_if(|_| class(status) <= StateClass::Slow) {
+            keywords += &format!(" {address}");
         }
+        let address = address.unwrap_or_default();
         let heading = html!(
             "<a href=\"target/{}\" data-t=\"{}\">{}</a><small>{}</small>",
             name,
@@ -528,9 +509,7 @@ fn open_group(
     collapse: bool,
 ) {
     let view = table.view;
-    let members = sort_by_group(
-        view.targets.iter().filter(|target| view.config(target).group.as_ref() == group),
-    );
+    let members = sort_by_group(view.targets.iter().filter(|target| view.group(target) == group));
     let failure = common_failure(&members);
     let is_mass_failure = !query.has_filter() && members.len() > EXPANDED_MAX && failure.is_some();
     page.html +=
@@ -677,8 +656,7 @@ struct Recovery<'v> {
 /// hour are merged into one entry.
 fn recoveries<'v>(view: &'v View, sites: &[SiteReport]) -> Vec<Recovery<'v>> {
     let mut recoveries: Vec<Recovery<'_>> = Vec::new();
-    for event in view.events.iter().rev() {
-        let Some(change) = &event.change else { continue };
+    for &(at, ref change) in view.changes.iter().rev() {
         let Some(description) = describe_recovery(change) else { continue };
         if sites::is_listed(change, sites) {
             continue;
@@ -686,10 +664,10 @@ fn recoveries<'v>(view: &'v View, sites: &[SiteReport]) -> Vec<Recovery<'v>> {
         let subject = &change.subject;
         let later = recoveries
             .iter_mut()
-            .find(|later| later.subject == subject && later.at.since(event.at) < HOUR);
+            .find(|later| later.subject == subject && later.at.since(at) < HOUR);
         match later {
             Some(later) => later.count += 1,
-            None => recoveries.push(Recovery { subject, at: event.at, description, count: 1 }),
+            None => recoveries.push(Recovery { subject, at, description, count: 1 }),
         }
     }
     recoveries
@@ -705,11 +683,11 @@ fn recent_events(view: &View, sites: &[SiteReport]) -> Html {
 }
 
 /// Formats the recovery of a target or an agent as a list item. Returns `None` if something else
-/// recovered, such as a certificate. In a public view, it also returns `None` for an agent.
+/// recovered, such as a certificate.
 fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<Html> {
     let subject = match recovery.subject {
         Subject::Target(target) => target_link(target),
-        Subject::Agent(agent) if !view.is_public() => element("a class=\"i\"", agent.as_str()),
+        Subject::Agent(agent) => element("a class=\"i\"", agent.as_str()),
         _ => return None,
     };
     let mut text = recovery.description;

@@ -10,7 +10,7 @@ use super::components::{
 use super::page::Page;
 use super::query::Query;
 use super::status_page::{HOUR, needs_attention};
-use super::{Result, View, Web, latency_chart, not_found, outages};
+use super::{ListedTarget, Result, Schedule, View, latency_chart, not_found, outages};
 use crate::base::html::{Html, element, html};
 use crate::base::text::truncate;
 use crate::base::units::format_duration;
@@ -18,7 +18,7 @@ use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, failure_label_for};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::window::Outage;
-use crate::model::config::FleetTarget;
+
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
 use crate::model::{Name, Trust};
@@ -30,8 +30,8 @@ const OUTAGES_MAX: usize = 20;
 /// # Errors
 ///
 /// Fails with status 404 if the view has no such target.
-pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page> {
-    let (rows, target) = web.find_target(view, name)?;
+pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
+    let (rows, target) = view.find_with_rows(name)?;
     let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
     let outages = recent_outages(view, &status);
     let uptime = UptimeSummary::new(view, status.name, None);
@@ -44,15 +44,15 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
     let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
     page.add_live_element("n", "card n", "ul", &tiles);
 
-    if target.kind.measures_latency() {
+    if status.address.kind.measures_latency() {
         let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
         let caption =
             html!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
-        let chart = latency_chart::render(view, &status, range, since, &outages);
+        let chart = latency_chart::render(view, target, &status, range, since, &outages);
         page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
     }
 
-    if !view.is_public() {
+    if !view.agents.is_empty() {
         add_agent_table(&mut page, view, &status, &uptime);
     }
 
@@ -67,7 +67,7 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
 
     page.html +=
         html!("<section class=\"q\"><dl>{}</dl></section>", details(view, &status, target));
-    if !view.is_public() && web.access.allows_writes() {
+    if view.operator.as_ref().is_some_and(|operator| operator.can_silence) {
         page.html += html!(include_str!("silence.html"), target = status.name);
     }
     Ok(page)
@@ -88,8 +88,8 @@ fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
 }
 
 /// Adds the banner with the target's state, how long it has lasted, and the target's group and
-/// tags. The address and the failure notes are omitted in public views.
-fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &FleetTarget) {
+/// tags.
+fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &ListedTarget) {
     let state = match status.state {
         State::Up if status.flapping => "flapping",
         State::Stale => "not being probed",
@@ -98,11 +98,8 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     };
     let heading = html!("{} is {}", status.name, state);
 
-    let mut labels = Vec::new();
-    if !view.is_public() {
-        labels.push(status.address.to_string());
-    }
-    labels.extend(target.group.iter().chain(&target.tags).map(Name::to_string));
+    let mut labels = Vec::from_iter(view.address(target));
+    labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));
 
     let mut parts = Vec::new();
     if let Some(since) = status.since {
@@ -121,7 +118,6 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 /// An uptime tile is left empty if the history is so short that it would cover the same period as
 /// the previous tile. The latency tiles are left empty for a heartbeat.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
-    let name = view.fleet_name(status.name);
     let mut previous_window = format_window(0, age);
     let [day, week, month] = [("Uptime ", 1), ("", 7), ("", 30)].map(|(prefix, days)| {
         let window = format_window(u64::from(days), age);
@@ -130,7 +126,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         }
         let title = format!("{prefix}{window}");
         previous_window = window;
-        uptime_tile(view, name, &title, days)
+        uptime_tile(view, status.name, &title, days)
     });
 
     if !status.address.kind.measures_latency() {
@@ -140,7 +136,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
         _ => String::new(),
     };
-    if !loss.is_empty() && !view.is_public() && status.rows.len() > 1 {
+    if !loss.is_empty() && !view.agents.is_empty() && status.rows.len() > 1 {
         if let Some(row) = status.rows.iter().find(|row| row.loss == status.loss) {
             loss += &format!(" from {}", row.agent);
         }
@@ -153,19 +149,12 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
 /// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
 /// no downtime, the note gives the share of failed probes instead.
 fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> Html {
-    let trend_data = view.trends.lock_data();
-    let uptime = trend_data.past.uptime_of(target, None, days, view.now, &view.names.part);
+    let uptime = view.uptime(target, None, days);
 
     let (series, bar_count) =
         if days == 1 { (Series::Hours, 24) } else { (Series::Days, days as usize) };
     let mut probes = Probes::default();
-    for bar in trend_data
-        .past
-        .probes(target, None, series, view.now, &view.names.part)
-        .into_iter()
-        .rev()
-        .take(bar_count)
-    {
+    for bar in view.probes(target, series).into_iter().rev().take(bar_count) {
         probes.add(bar);
     }
 
@@ -272,30 +261,27 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
 }
 
 /// Formats the target's certificate, probe settings and public name as a description list.
-fn details(view: &View, status: &TargetStatus<'_>, target: &FleetTarget) -> Html {
+fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Html {
     let mut out = Html::default();
-    if !view.is_public() {
-        if let Some(certificate) = status.certificate {
-            let validity = describe(certificate, view.now, &view.zone);
-            let issuer = truncate(&certificate.issuer, TEXT_LEN_MAX);
-            let trust = certificate.trust.map_or("not verified", Trust::description);
-            out +=
-                html!("<dt>Certificate</dt><dd>{}; issued by {}; {}</dd>", validity, issuer, trust);
+    if let Some(certificate) = status.certificate {
+        let validity = describe(certificate, view.now, &view.zone);
+        let issuer = truncate(&certificate.issuer, TEXT_LEN_MAX);
+        let trust = certificate.trust.map_or("not verified", Trust::description);
+        out += html!("<dt>Certificate</dt><dd>{}; issued by {}; {}</dd>", validity, issuer, trust);
+    }
+
+    out += match view.schedule(target) {
+        Schedule::Heartbeat { period, grace } => {
+            let [period, grace] = [period, grace].map(format_duration);
+            html!("<dt>Heartbeat</dt><dd>every {}, grace {}</dd>", period, grace)
         }
-    }
+        Schedule::Probe { interval, timeout } => {
+            let [interval, timeout] = [interval, timeout].map(format_duration);
+            html!("<dt>Probe</dt><dd>every {}, timeout {}</dd>", interval, timeout)
+        }
+    };
 
-    if let Some(heartbeat) = target.kind.heartbeat() {
-        let period = format_duration(heartbeat.period);
-        let grace = format_duration(heartbeat.effective_grace());
-        out += html!("<dt>Heartbeat</dt><dd>every {}, grace {}</dd>", period, grace);
-    } else {
-        let settings = view.names.fleet.resolved(target);
-        let interval = format_duration(settings.interval);
-        let timeout = format_duration(settings.timeout);
-        out += html!("<dt>Probe</dt><dd>every {}, timeout {}</dd>", interval, timeout);
-    }
-
-    if let Some(public_name) = view.names.public_names.get(status.name) {
+    if let Some(public_name) = view.public_name(status.name.as_str()) {
         if public_name != status.name {
             out += html!("<dt>Public name</dt><dd>{}</dd>", public_name);
         }

@@ -127,9 +127,14 @@ impl Access {
 /// already authenticated, redirects to the status page.
 pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     match grant {
-        Grant::Public => Err(unauthorized(BASIC)),
+        Grant::Public => Err(login_required()),
         _ => Ok(Reply::text(303, "see /").with_header("Location", "./")),
     }
+}
+
+/// Returns the response that makes a browser prompt for the access token.
+pub(crate) fn login_required() -> Reply {
+    unauthorized(BASIC)
 }
 
 /// Returns whether `request` presents the token that is stored in `file`.

@@ -272,7 +272,8 @@ impl Report {
     }
 
     /// Removes the details that are hidden from a group's viewers: agents and their sites, error
-    /// messages, certificates, and the operator's comments.
+    /// messages, certificates, and the operator's comments. Every field is listed, so that a new one
+    /// can't be passed on by accident.
     pub(crate) fn without_private_details(mut self) -> Report {
         for target in &mut self.targets {
             target.agents.clear();
@@ -282,17 +283,26 @@ impl Report {
             total.certificate = None;
         }
         for outage in &mut self.outages {
-            outage.cause = None;
-            outage.agents.clear();
+            *outage = outage.anonymous(&outage.target);
         }
         for entry in &mut self.maintenance {
             entry.comment = None;
         }
-        self.sites.clear();
-        self.partial_outages.clear();
-        self.deleted.clear();
-        self.pending.clear();
-        self
+        Report {
+            request: self.request,
+            since: self.since,
+            until: self.until,
+            targets: self.targets,
+            groups: self.groups,
+            tags: self.tags,
+            outages: self.outages,
+            sites: Vec::new(),
+            deleted: Vec::new(),
+            partial_outages: Vec::new(),
+            maintenance: self.maintenance,
+            has_missing_results: self.has_missing_results,
+            pending: Vec::new(),
+        }
     }
 
     /// Returns the fraction of an agent's connections that lost a packet, across all targets in the
@@ -336,9 +346,7 @@ fn target_report(
     let end = existed.iter().next_back().unwrap_or(last_selected).until;
     // `end` is exclusive, so look up the group just before it.
     let group = target.group_at(end.before(Duration::from_millis(1)));
-    // In a group's report, use the name that the target had while it was in the group, so as not to
-    // reveal a name that another group gave it later.
-    let name = if selection.has_only_groups() { target.name_in(group) } else { target.name() };
+    let name = selection.former_name(target, group).unwrap_or(target.name());
     let (all, mut agents) = statistics(history, label, selection);
     agents.retain(|(agent, _)| {
         let took_part = catalogue.predates(window.from)

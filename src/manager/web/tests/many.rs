@@ -2,6 +2,7 @@
 
 use super::simulated::ask;
 use super::*;
+
 use crate::manager::display::locations::StateClass;
 use crate::manager::store::replay::tests::made::{ONE_SEGMENT, called, epoch, note};
 use crate::model::Id;

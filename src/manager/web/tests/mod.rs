@@ -16,7 +16,7 @@ use crate::manager::silences::Muted;
 use crate::manager::store::replay::tests::made::{NOW, ago, result};
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
-use crate::model::{Certificate, Epoch, Tls};
+use crate::model::{Certificate, Epoch, Mono, Tls};
 use crate::sys::clock::simulated as time;
 use crate::sys::files;
 

@@ -66,7 +66,7 @@ fn only_the_full_page_shows_sites() {
     let request = Request::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
     for group in ["north", "south"] {
         let view = web.view(&Grant::Group(name(group)));
-        let page = web.page(&view, &Query::from_request(&request)).ok().unwrap();
+        let page = cached_page(&view, &Query::from_request(&request)).ok().unwrap();
         let html = page.html.clone().into_string();
         assert!(!html.contains("-pi") && !html.contains("host off"), "{html}");
     }

@@ -99,6 +99,16 @@ impl Selection {
         self.matches((&target.label, group))
     }
 
+    /// If `target` is selected only as a member of `group`, returns the last name that it had
+    /// there. Its current name may have been given to it by another group.
+    pub(crate) fn former_name<'t>(
+        &self,
+        target: &'t CatalogueTarget,
+        group: Option<&Name>,
+    ) -> Option<&'t Name> {
+        (!self.has_part(target, None)).then(|| target.name_in(group))
+    }
+
     /// Returns the periods in which the target's name or group matched this selection. Periods
     /// hidden by `remove --with-data` are omitted.
     pub(crate) fn spans_of(&self, target: &CatalogueTarget) -> Spans {

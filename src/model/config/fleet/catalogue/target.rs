@@ -141,6 +141,11 @@ impl CatalogueTarget {
         !self.version_at(at).state.traits.is_heartbeat
     }
 
+    /// Iterates over all addresses that the target has had, possibly with repeats.
+    pub fn endpoints(&self) -> impl Iterator<Item = &HostPort> {
+        self.versions.iter().map(|version| &version.state.address)
+    }
+
     /// Returns the name and group that the fleet file gave the target at the time `at`.
     pub fn name_and_group_at(&self, at: Wall) -> TargetAndGroup<'_> {
         let state = &self.version_at(at).state;
