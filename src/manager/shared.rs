@@ -110,6 +110,8 @@ pub struct Shared {
     /// The address on which the manager listens for connections from agents. It is set once the
     /// listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
+    /// The value of `--http-token-file`.
+    pub(crate) token_file: OnceLock<PathBuf>,
     /// The address of the HTTP listener. This is initially the value of `--http`, and is replaced
     /// by the actual address once the listener is bound.
     http_address: Mutex<Option<SocketAddr>>,
@@ -144,6 +146,7 @@ impl Shared {
             retaining: Mutex::default(),
             history_limit: files::disk_quota(data, options.history_limit),
             listens_on: OnceLock::new(),
+            token_file: OnceLock::new(),
             http_address: Mutex::default(),
             retroactive_corrections: AtomicUsize::default(),
             built_in: Mutex::default(),

@@ -382,6 +382,9 @@ impl AgentStatus {
         let Some(link) = &self.link else {
             return vec!["not connected yet".to_string()];
         };
+        if link.is_revoked {
+            return vec!["revoked: invite it again, or remove it from the fleet file".to_string()];
+        }
         let mut notes = Vec::new();
         if !link.connected {
             let away = format!("away {}", format_age(now.since(link.last_contact())));

@@ -36,8 +36,10 @@ pub const FORGET: &str = "forget data";
 pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
 /// Request to create an invitation for an agent.
 pub const INVITE: &str = "invite";
-/// Request to delete an agent's keys and disconnect it.
+/// Request to revoke an agent's keys and disconnect it.
 pub const REVOKE: &str = "revoke";
+/// Request for the path of the manager's `--http-token-file`. The response is empty if it has none.
+pub(crate) const TOKEN_FILE: &str = "token file";
 
 /// Sends a request to the manager that uses the directory `data`, and returns its response, or
 /// `None` if no manager is running.

@@ -10,16 +10,16 @@ use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
-use crate::manager::collect::link::Link;
+
 use crate::manager::command::add::forget;
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY,
+    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, TOKEN_FILE,
     send_request_or_fail,
 };
 use crate::manager::command::{alert, invite, silence, status};
 use crate::manager::display::view;
 use crate::manager::runtime::Core;
-use crate::manager::store::invitations;
+
 use crate::net::control_socket;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::zoneinfo::ZoneLoader;
@@ -67,11 +67,9 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
         [INVITE, agent, address @ ..] => {
             invite::handle_invite(core, agent, address.first().copied())
         }
-        [REVOKE, agent] => {
-            let agent = agent.parse()?;
-            invitations::revoke(core.data(), &agent)?;
-            core.link_named(&agent).iter().for_each(Link::leave);
-            Ok(String::new())
+        [REVOKE, agent] => invite::handle_revoke(core, &agent.parse()?).map(|()| String::new()),
+        [TOKEN_FILE] => {
+            Ok(core.token_file.get().map_or(String::new(), |file| file.display().to_string()))
         }
         [HAS_DATA, selectors @ ..] => Ok(forget::handle_has_data(core, selectors)),
         [FORGET, words @ ..] => forget::handle_forget(core, words),

@@ -21,7 +21,8 @@ use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::invitation::Invitation;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::files::FileOperation;
+use crate::sys::clock;
+use crate::sys::files::{self, FileOperation};
 
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
@@ -42,7 +43,7 @@ pub const INVITE: Program = Program {
 
 pub const REVOKE: Program = Program {
     name: "tcpmon-manager revoke",
-    about: "Deletes an agent's key, and removes the agent from the fleet file.",
+    about: "Revokes an agent's key for good, and removes the agent from the fleet file.",
     usage: &["tcpmon-manager revoke NAME [--data DIR]"],
     opts: &[DATA],
     more: "If some targets are probed only by this agent, it stays in the file without a key, so \
@@ -106,22 +107,54 @@ fn public_address_hint(invitation: &str) -> Option<String> {
     ))
 }
 
-/// Deletes an agent's keys. This runs as the user who owns the data directory, and is used when no
-/// manager is running.
-pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, name| {
-    let name = String::from_utf8_lossy(name).parse::<Name>()?;
-    invitations::revoke(data, &name).map(|()| None)
+/// Revokes an agent's keys while no manager is running. This runs as the user who owns the data
+/// directory. The input is the agent's name, and on a second line the path of the fleet file.
+pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, input| {
+    let input = String::from_utf8_lossy(input);
+    let (name, path) = input.split_once('\n').unwrap_or((&input, ""));
+    let name = name.parse::<Name>()?;
+    // If the file has errors, the last version that a manager loaded has the agent's key.
+    let loaded = fleet_file::load_copy(data, path.as_ref(), KeyRule::Waived, clock::wall());
+    let mut keys = Vec::new();
+    for fleet in loaded.into_iter().chain(fleet_file::read(path.as_ref())) {
+        let Some(agent) = fleet.agents.iter().find(|agent| agent.name == name) else { continue };
+        if let Ok(Some(file)) = invitations::open_keys(data, &fleet, agent) {
+            keys.extend(file.reread().0);
+        }
+    }
+    invitations::revoke(data, &name)?;
+    invitations::record_revoked(data, &name, &keys).map(|()| None)
 });
 
-/// Locks out a revoked agent by storing a random key for it that nobody knows. This runs as the
-/// user who owns the data directory.
+/// Locks out a revoked agent by storing a random key for it that nobody knows. Unlike the list of
+/// revoked keys, this also works after a rollback to release 0.3.0. It runs as the user who owns
+/// the data directory.
 pub(super) const LOCK_OUT: FileOperation = FileOperation("@lock-out", |data, name| {
     let name = String::from_utf8_lossy(name).parse::<Name>()?;
-    invitations::lock_out(data, &name).map(|()| None)
+    invitations::lock_out(data, &name)?;
+    // List the random key too, so that the agent is shown as revoked.
+    let keys = files::read_keys(&invitations::key_file(data, &name))?;
+    invitations::record_revoked(data, &name, &keys).map(|()| None)
 });
 
-/// Runs the `revoke` command, which deletes an agent's key. The key is deleted even if no manager
-/// is running or the fleet file is invalid.
+/// Handles `revoke` in the running manager.
+pub(super) fn handle_revoke(core: &Core, agent: &Name) -> Result<()> {
+    let Some(link) = core.link_named(agent) else {
+        return invitations::revoke(core.data(), agent);
+    };
+    let keys = link.current_keys().unwrap_or_default();
+    link.leave();
+    invitations::revoke(core.data(), agent)?;
+    invitations::record_revoked(core.data(), agent, &keys)?;
+    // If the fleet file has errors, the agent stays in the fleet, and must be shown as revoked.
+    if core.load_error().is_some() {
+        link.check_key();
+    }
+    Ok(())
+}
+
+/// Runs the `revoke` command, which works even if no manager is running or the fleet file is
+/// invalid.
 pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let name = agent_name(args)?;
     let data = args::data_dir(args)?;
@@ -136,7 +169,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     }
 
     if control_client::send_request(&data, &[control_client::REVOKE, name.as_str()])?.is_none() {
-        DELETE_KEYS.run(&data, name.as_str().as_bytes())?;
+        let path = fleet_file::absolute_path(&path);
+        DELETE_KEYS.run(&data, format!("{name}\n{}", path.display()).as_bytes())?;
     }
     if let Err(error) = fleet {
         // The fleet file has errors, so the agent can't be removed from it. Give the agent a key
@@ -274,8 +308,9 @@ fn public_address(
 mod tests {
     use super::*;
     use crate::manager::shared::ManagerOptions;
+    use crate::model::key::Key;
+    use crate::net::link::protocol::{Open, VERSION};
     use crate::sys::clock::simulated as time;
-    use crate::sys::files;
 
     #[test]
     fn an_agent_of_the_fleet_stays_in_force_while_another_machine_is_invited() {
@@ -291,6 +326,53 @@ mod tests {
         assert_eq!(["attic", "attic", "roof", "cellar"].map(invited), [true; 4]);
         assert!(!invited("Attic"), "it would share the key file of attic");
         assert_eq!((core.fleet().invited.len(), core.fleet().agents.len()), (0, 2));
+    }
+
+    #[test]
+    fn a_revoked_key_is_refused_whatever_the_fleet_file_says() {
+        let _time = time::start(1);
+        let attic: Name = "attic".parse().unwrap();
+        let [stolen, fresh] = [1, 2].map(|byte| Key::new(attic.clone(), [byte; 32]));
+        for is_running in [true, false] {
+            let dir = tempfile::tempdir().unwrap();
+            let data = dir.path();
+            let path = data.join("fleet.json");
+            files::write_keys(&data.join("stolen.key"), &[stolen.clone()]).unwrap();
+            files::write_keys(&data.join("both.key"), &[stolen.clone(), fresh.clone()]).unwrap();
+            let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+            let load = |key_file: &str| {
+                let text = format!(
+                    r#"{{"agents":[{{"name":"attic","dials_in":true,"key_file":"{key_file}"}}]}}"#
+                );
+                files::replace(&path, text.as_bytes()).unwrap();
+                core.load(&path).unwrap();
+                let link = core.link_named(&attic).unwrap();
+                link.check_key();
+                let accepts = [&stolen, &fresh].map(|key| {
+                    let open = Open {
+                        version: VERSION,
+                        agent: None,
+                        key: Some(key.id()),
+                        public: [7; 32],
+                    };
+                    link.select_key(&open).is_ok()
+                });
+                let notes = core.snapshot(core.now()).agents[0].notes(core.now());
+                (accepts, notes.concat().starts_with("revoked"))
+            };
+            assert_eq!(load("stolen.key"), ([true, false], false));
+
+            files::replace(&path, b"#").unwrap();
+            if is_running {
+                handle_revoke(&core, &attic).unwrap();
+            } else {
+                DELETE_KEYS.run(data, format!("attic\n{}", path.display()).as_bytes()).unwrap();
+            }
+            assert_eq!(load("stolen.key"), ([false, false], true), "{is_running}");
+            assert_eq!(load("both.key"), ([false, true], false), "{is_running}");
+            files::replace(&data.join("keys/attic.revoked"), b"damaged").unwrap();
+            assert_eq!(load("both.key").0, [false, false]);
+        }
     }
 
     #[test]

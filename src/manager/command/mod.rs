@@ -19,6 +19,7 @@ pub mod report;
 pub mod serve;
 pub mod silence;
 pub mod status;
+mod tokens;
 pub mod validate;
 mod watch;
 mod zone;

@@ -60,7 +60,7 @@ Commands (each with --help):
   add       add targets to the fleet file
   remove    remove targets from the fleet file
   invite    let an agent join
-  revoke    remove an agent and delete its key
+  revoke    remove an agent and revoke its key
   validate  check a fleet file
   keygen    generate keys for the links to agents",
     free_max: 0,
@@ -211,6 +211,9 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
     }
     let listens_on =
         core.options.listen.map(|addr| accept_agents::start(core, addr)).transpose()?;
+    if let Some(file) = access.as_ref().and_then(|access| access.token_file()) {
+        core.token_file.get_or_init(|| crate::manager::fleet_file::absolute_path(file));
+    }
     let http_on = access.map(|access| web::start(core, access)).transpose()?;
     core.set_http_address(http_on);
     if http_on.is_none() {

@@ -11,8 +11,8 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::AgentStatus;
 use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
-use crate::manager::command::control_client;
 use crate::manager::command::zone::{ZONE, command_zone};
+use crate::manager::command::{control_client, tokens};
 use crate::manager::display::json;
 use crate::manager::display::view::{short_tables, tables, targets_table};
 use crate::manager::runtime::Core;
@@ -159,6 +159,8 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     let mut out = load_failure_notice(core).unwrap_or_default();
     let mut warnings = Vec::from_iter(core.fleet().unprobed_warning());
     warnings.extend(core.private_address_warnings());
+    let token_file = core.token_file.get().map(|file| file.as_path());
+    warnings.extend(tokens::duplicate_warnings(&core.fleet(), token_file));
     if !warnings.is_empty() {
         out += &(warnings.join("\n") + "\n\n");
     }

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use crate::base::json;
 use crate::base::text::encoding;
 use crate::base::units::{Host, pluralize};
-use crate::manager::command::args::{INSECURE, key_rule, startup_fleet_path};
+use crate::manager::command::args::{DATA, INSECURE, data_dir, key_rule, startup_fleet_path};
+use crate::manager::command::control_client::{TOKEN_FILE, send_request};
+use crate::manager::command::tokens;
 use crate::manager::fleet_file::check;
 use crate::manager::fleet_file::read_bytes;
 use crate::model::config::{Fleet, misspelled_scheme};
@@ -16,8 +18,8 @@ use crate::sys::environment;
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager validate",
     about: "Checks a fleet file and lists every problem with its line and column.",
-    usage: &["tcpmon-manager validate [FILE] [--insecure]"],
-    opts: &[INSECURE],
+    usage: &["tcpmon-manager validate [FILE] [--insecure] [--data DIR]"],
+    opts: &[INSECURE, DATA],
     more: "Each problem is printed to stderr as FILE:LINE:COLUMN: KEY: MESSAGE. The exit code is 1 \
            if there are any.",
     free_max: 1,
@@ -46,10 +48,19 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     for warning in environment_warnings(&fleet).into_iter().chain(credential_warnings) {
         out += &format!("warning: {warning}\n");
     }
+    for warning in tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()) {
+        out += &format!("warning: {warning}\n");
+    }
     if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }
     Ok(out)
+}
+
+/// Returns the `--http-token-file` of the running manager, if there is one.
+fn running_token_file(args: &Args) -> Option<PathBuf> {
+    let path = send_request(&data_dir(args).ok()?, &[TOKEN_FILE]).ok()??;
+    (!path.is_empty()).then(|| path.into())
 }
 
 /// Warns about receivers and exports that a manager would disable if it ran with this process's

@@ -60,6 +60,7 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
     };
     o.field("name", &agent.name)
         .field("connected", &link.connected)
+        .field("revoked", &link.is_revoked.then_some(true))
         .or_null("id", link.id)
         .or_null("last_seen", link.last_seen)
         .or_null("revision", link.revision.parse::<u64>().ok())

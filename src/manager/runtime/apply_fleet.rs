@@ -15,7 +15,7 @@ use crate::manager::store::replay;
 use crate::model::config::{Contact, Fleet, FleetAgent};
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
-use crate::sys::files::{self, KeyFile, KeyHolder};
+use crate::sys::files::{self, KeyFile};
 
 type Links = BTreeMap<Name, Arc<Link>>;
 
@@ -119,11 +119,7 @@ impl Core {
         existing: Option<&Arc<Link>>,
     ) -> Result<Arc<Link>> {
         let name = &agent.name;
-        let join_key_path = invitations::key_file_of(self.data(), agent);
-        let path =
-            join_key_path.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
-        let holder = KeyHolder::ManagerOf(name.clone());
-        let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
+        let key_file = invitations::open_keys(self.data(), fleet, agent)?;
 
         let state = match existing {
             Some(link) if is_reusable(link, agent, key_file.as_ref()) => {

@@ -4,17 +4,20 @@
 //! An invitation is valid for a single connection, during which it is exchanged for a key that only
 //! the agent and the manager know. Inviting an agent again replaces its key. An agent is not part
 //! of the active fleet until it has used its first invitation.
+//!
+//! The same directory lists the IDs of each agent's revoked keys. That covers keys which the manager
+//! can't delete, because they are in the operator's files or derived from a master key.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::base::error::Result;
+use crate::base::error::{Error, Result};
 use crate::manager::fleet_file;
 use crate::model::config::{Contact, Fleet, FleetAgent};
 use crate::model::key::Key;
 use crate::model::{KeyId, Name, Wall};
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::{self, KeyFile, KeyHolder};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -22,6 +25,9 @@ pub use crate::compat::in_manager_store_invitations::*;
 
 /// How long an invitation remains valid.
 const VALID_FOR: Duration = Duration::from_secs(86_400);
+
+/// Maximum size of an agent's list of revoked keys, which is enough for 3,000 keys.
+const REVOKED_BYTES_MAX: usize = 64 * 1024;
 
 /// Returns the path of an invited agent's key file.
 pub fn key_file(data: &Path, agent: &Name) -> PathBuf {
@@ -36,6 +42,9 @@ fn file(data: &Path, agent: &Name, extension: &str) -> PathBuf {
 const FIRST_INVITATION: &str = "invitation";
 /// The file extension of an invitation that moves an existing agent to a new machine.
 const REPLACEMENT_INVITATION: &str = "machine";
+
+/// The file extension of the list of revoked keys, which has one ID per line.
+const REVOKED: &str = "revoked";
 
 fn invitation_file(data: &Path, agent: &Name) -> PathBuf {
     let replacement = file(data, agent, REPLACEMENT_INVITATION);
@@ -117,6 +126,45 @@ pub fn revoke(data: &Path, agent: &Name) -> Result<()> {
     files::remove(&file(data, agent, FIRST_INVITATION))?;
     files::remove(&file(data, agent, REPLACEMENT_INVITATION))?;
     files::remove(&key_file(data, agent))
+}
+
+/// Returns the IDs of the agent's revoked keys.
+///
+/// # Errors
+///
+/// Fails if the list is unreadable or damaged. Any of the agent's keys may then be a revoked one.
+pub(crate) fn revoked_keys(data: &Path, agent: &Name) -> Result<Vec<KeyId>> {
+    let path = file(data, agent, REVOKED);
+    if !files::exists(&path) {
+        return Ok(Vec::new());
+    }
+    let bytes = files::read_bounded(&path, REVOKED_BYTES_MAX)?;
+    let ids: Result<Vec<KeyId>, String> =
+        String::from_utf8_lossy(&bytes).split_whitespace().map(str::parse).collect();
+    ids.map_err(|expected| Error::new(format!("read {}: {expected}", path.display())))
+}
+
+/// Adds `keys` to the agent's list of revoked keys.
+pub(crate) fn record_revoked(data: &Path, agent: &Name, keys: &[Key]) -> Result<()> {
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let mut ids = revoked_keys(data, agent)?;
+    for id in keys.iter().map(Key::id) {
+        if !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+    let lines: String = ids.iter().map(|id| id.to_string() + "\n").collect();
+    files::ensure_dir(&data.join("keys"))?;
+    files::replace(&file(data, agent, REVOKED), lines.as_bytes())
+}
+
+/// Opens the file with the keys of `agent`, or returns `None` if it has none.
+pub(crate) fn open_keys(data: &Path, fleet: &Fleet, agent: &FleetAgent) -> Result<Option<KeyFile>> {
+    let path = key_file_of(data, agent)
+        .or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
+    path.map(|path| KeyFile::open(path, KeyHolder::ManagerOf(agent.name.clone()))).transpose()
 }
 
 #[cfg(test)]

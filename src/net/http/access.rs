@@ -112,6 +112,10 @@ impl Access {
         self.token_file.as_ref().is_some_and(|file| presents_token(request, file))
     }
 
+    pub(crate) fn token_file(&self) -> Option<&Path> {
+        self.token_file.as_deref()
+    }
+
     pub fn allows_writes(&self) -> bool {
         self.token_file.is_some()
     }

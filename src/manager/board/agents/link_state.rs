@@ -28,6 +28,8 @@ pub struct LinkState {
     /// The latest connection error since the agent disconnected, or an empty string if there is
     /// none.
     pub last_error: String,
+    /// Whether all of the agent's keys have been revoked.
+    pub(crate) is_revoked: bool,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
     /// The IP addresses at both ends of the agent's latest connection. Always `None` for the

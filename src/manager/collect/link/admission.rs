@@ -2,25 +2,53 @@
 //! process instance.
 
 use super::*;
+use crate::manager::store::invitations;
+
+/// Why the connection of a revoked agent was ended or refused.
+pub(super) const REVOKED: &str = "its key was revoked";
 
 impl Link {
-    /// Rereads the key file and returns its keys, or `None` if no key file is configured for this
-    /// agent.
+    /// Rereads the key file and returns its keys that are not revoked, or `None` if no key file is
+    /// configured for this agent.
     pub fn current_keys(&self) -> Option<Vec<Key>> {
-        let (keys, notice) = self.key_file.as_ref()?.reread();
+        let (mut keys, notice) = self.key_file.as_ref()?.reread();
         if let Some(notice) = notice {
             self.manager.notice(format!("agent {}: {notice}", self.name));
+        }
+        match invitations::revoked_keys(self.manager.data(), &self.name) {
+            Ok(revoked) => keys.retain(|key| !revoked.contains(&key.id())),
+            Err(error) => {
+                let name = &self.name;
+                self.manager.report_failure(format!("agent {name} is refused until its list of revoked keys is repaired or deleted: {error}"));
+                keys.clear();
+            }
         }
         Some(keys)
     }
 
+    fn revoked_keys(&self) -> Vec<KeyId> {
+        invitations::revoked_keys(self.manager.data(), &self.name).unwrap_or_default()
+    }
+
     /// Ends the current session if the key that authenticated it has been removed from the key
-    /// file.
+    /// file, and records whether the agent has only revoked keys.
     pub fn check_key(&self) {
-        let session_key = lock(&self.inner).session.as_ref().and_then(|session| session.key);
-        let Some(keys) = self.current_keys() else { return };
-        if session_key.is_some_and(|id| keys.iter().all(|key| key.id() != id)) {
+        let session_key = self.with(|inner| inner.session.as_ref().map(|session| session.key));
+        let keys = self.current_keys().unwrap_or_default();
+        // An agent that is leaving must still receive its empty configuration.
+        if session_key.flatten().is_some_and(|id| keys.iter().all(|key| key.id() != id))
+            && !self.is_leaving()
+        {
             self.end_session("its key was removed");
+        }
+
+        let needs_no_key = session_key == Some(None);
+        let is_revoked = keys.is_empty() && !needs_no_key && !self.revoked_keys().is_empty();
+        if self.with(|inner| std::mem::replace(&mut inner.shown.is_revoked, is_revoked))
+            != is_revoked
+        {
+            // The link may have stopped, while its agent is still in the fleet.
+            self.publish_even_if_stopped();
         }
     }
 
@@ -39,6 +67,9 @@ impl Link {
 
     /// Selects the key whose ID the agent sent in its `open` message.
     pub fn select_key(&self, theirs: &Open) -> std::result::Result<Option<Key>, Refusal> {
+        if theirs.key.is_some_and(|id| self.revoked_keys().contains(&id)) {
+            return Err(Refusal::unauthenticated(REVOKED));
+        }
         let keys = self.current_keys();
         match handshake::select_key(keys.as_deref(), theirs) {
             // Leave the key ID out of the error, because it comes from an unauthenticated peer and

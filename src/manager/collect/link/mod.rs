@@ -253,6 +253,7 @@ impl Link {
             self.record_disconnect(why);
             self.manager.notice(format!("agent {}: {why}", self.name));
         }
+        self.check_key();
         while !self.is_stopped() {
             let previous_key_index = key_index;
             let renewed = std::mem::take(&mut lock(&self.inner).renews);
@@ -370,6 +371,7 @@ impl Link {
         let mut inner = lock(&self.inner);
         inner.state.record_hello(hello.id, hello.at, hello_times);
         inner.reads_only = only_reads(key);
+        inner.shown.is_revoked = false;
         if inner.reads_only {
             inner.shown.rejected = None;
         }
@@ -447,10 +449,17 @@ impl Link {
     /// Publishes the state of this connection for evaluation and display. Does nothing if this link
     /// has been stopped, for example because another link has replaced it.
     fn publish(&self) {
-        if self.is_stopped() {
-            return;
+        if !self.is_stopped() {
+            self.publish_even_if_stopped();
         }
-        let link = lock(&self.inner).link_state();
+    }
+
+    fn publish_even_if_stopped(&self) {
+        let mut link = lock(&self.inner).link_state();
+        if link.is_revoked {
+            link.connected = false;
+            link.last_error = admission::REVOKED.to_string();
+        }
         self.manager.board().set_link(&self.name, link, self.manager.now());
         self.manager.notifier.notify();
     }

@@ -12,10 +12,13 @@ use crate::manager::command::args;
 use crate::manager::command::control_client::{FORGET, HAS_DATA, LOAD, send_request_or_fail};
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::manager::runtime::Core;
-use crate::model::config::{Fleet, FleetTarget, KeyRule};
+use crate::manager::store::matching::agent_names;
+use crate::manager::store::replay;
+use crate::model::config::{CatalogueTarget, Fleet, FleetTarget, KeyRule};
 use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
+use crate::sys::files;
 
 /// The separator in a [`FORGET`] request between the target patterns and the names of agents,
 /// groups and receivers.
@@ -54,7 +57,7 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     let has_data: Vec<&str> = has_data.lines().collect();
     let removal =
         fleet_file::change(path, KeyRule::Waived, |fleet| remove(fleet, selectors, &has_data))?;
-    send_request_or_fail(&data, &[LOAD])
+    let outcome = send_request_or_fail(&data, &[LOAD])
         .and_then(|_| send_request_or_fail(&data, &removal.request(selectors, &has_data)))
         .map_err(|error| {
             Error::new(format!(
@@ -66,13 +69,20 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     if !removal.targets.is_empty() || removal.earlier.is_empty() {
         text += &describe_removal(path, &removal.targets);
     }
+    if !removal.others.is_empty() {
+        let names: Vec<&str> = removal.others.iter().map(Name::as_str).collect();
+        text += &format!(
+            "agents, groups, receivers and exports removed with them: {}\n",
+            format_list(&names, LISTED_NAMES_MAX)
+        );
+    }
     if !removal.earlier.is_empty() {
         text += &format!(
             "the data of {} is forgotten\n",
             format_list(&removal.earlier, LISTED_NAMES_MAX)
         );
     }
-    Ok(text)
+    Ok(text + &outcome)
 }
 
 /// Removes the entries that match `selectors` from `fleet`.
@@ -141,7 +151,7 @@ pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&st
 }
 
 /// Handles a [`FORGET`] request, which asks the running manager to hide the recorded data of
-/// removed targets.
+/// removed targets. The response says what was hidden and deleted, and what stays on disk.
 pub(in crate::manager::command) fn handle_forget(
     core: &Arc<Core>,
     words: &[&str],
@@ -151,8 +161,61 @@ pub(in crate::manager::command) fn handle_forget(
     let patterns: Vec<Pattern> =
         patterns.map(|word| word.parse()).collect::<Result<_, String>>()?;
     let names: Vec<Name> = words.map(|word| word.parse()).collect::<Result<_, String>>()?;
+    let before = core.fleet();
+    let histories_before = replay::histories(core.data())?;
     core.forget(&patterns, &names)?;
-    Ok(String::new())
+
+    let catalogue = &core.fleet().catalogue;
+    let mut hidden: Vec<&CatalogueTarget> = before.catalogue.targets().collect();
+    hidden
+        .retain(|old| catalogue.by_id(old.id).is_none_or(|new| new.forgotten() != old.forgotten()));
+    let mut deleted = Vec::new();
+    let mut kept = Vec::new();
+    for (agent, _, dir) in &histories_before {
+        let known_as = agent_names(dir, agent, &before.catalogue);
+        if !files::exists(dir) {
+            deleted.push(agent.as_str());
+        } else if hidden
+            .iter()
+            .any(|target| !before.catalogue.assigned(target, &known_as).is_empty())
+        {
+            kept.push(agent.as_str());
+        }
+    }
+    let hidden: Vec<&str> = hidden.iter().map(|target| target.label.as_str()).collect();
+    // An agent has one history for each machine that it has run on.
+    for agents in [&mut deleted, &mut kept] {
+        agents.sort_unstable();
+        agents.dedup();
+    }
+    Ok(describe_outcome(core.data(), &hidden, &deleted, &kept))
+}
+
+/// Says which targets' results were `hidden`, which agents' histories were `deleted`, and which
+/// were `kept` although they contain hidden results.
+fn describe_outcome(data: &Path, hidden: &[&str], deleted: &[&str], kept: &[&str]) -> String {
+    let list = |names: &[&str]| format_list(names, LISTED_NAMES_MAX);
+    let mut text = String::new();
+    if !hidden.is_empty() {
+        text +=
+            &format!("hidden from reports, pages and exports: the results of {}\n", list(hidden));
+    }
+    if !deleted.is_empty() {
+        text += &format!("deleted from disk: the history of {}\n", list(deleted));
+    }
+    text += "stays on disk:\n";
+    if !kept.is_empty() {
+        text += &format!(
+            "  the hidden results in the history of {}, until they expire, because they share files with other results\n",
+            list(kept)
+        );
+    }
+    text += &format!(
+        "  the names and addresses in {}, which is needed to keep the results hidden\n  \
+         any copies in agents' spools, logs and export destinations, which the manager can't delete\n",
+        data.join("fleet.catalogue").display()
+    );
+    text
 }
 
 #[cfg(test)]
