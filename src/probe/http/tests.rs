@@ -47,7 +47,7 @@ fn site(mut stream: TcpStream) {
     let request = read_request(&stream);
     let moved = |to: &str| format!("HTTP/1.1 302 Found\r\nLocation: {to}\r\n\r\n");
     let response = match request.path.as_str() {
-        "/go" => moved(request.query("to").unwrap()),
+        path if path.starts_with("/go;to=") => moved(&path["/go;to=".len()..]),
         "/self" => moved("/self"),
         "/gate" if request.header("cookie") == Some("seen=1") => "HTTP/1.0 200\n\nhello".into(),
         "/gate" => moved("/gate\r\nSet-Cookie: seen=1"),
