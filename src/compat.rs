@@ -591,3 +591,41 @@ mod removed {
         Start,
     }
 }
+
+pub(crate) mod in_sys_files {
+    use std::path::Path;
+
+    use crate::base::error::Result;
+    use crate::base::json::Field;
+    use crate::sys::files::StateFile;
+
+    pub fn read_state_file<T>(
+        path: &Path,
+        max: usize,
+        description: &str,
+        parse: impl FnOnce(&[u8]) -> Option<T>,
+    ) -> Result<Option<T>> {
+        let file = StateFile::new(path.into(), description).with_limit(max);
+        file.load_with(|bytes| parse(bytes).ok_or_else(String::new))
+    }
+
+    pub fn load_json<T: Field>(path: &Path) -> Result<Option<T>> {
+        StateFile::new(path.into(), "JSON").read()
+    }
+
+    pub fn load_state<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
+        StateFile::new(path.into(), description).load()
+    }
+
+    pub fn load_with_spare<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
+        StateFile::new(path.into(), description).load_with_spare()
+    }
+
+    pub fn save_json(path: &Path, value: &impl Field) -> Result<()> {
+        StateFile::new(path.into(), "JSON").save(value)
+    }
+
+    pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
+        StateFile::new(path.into(), "JSON").save_with_spare(value)
+    }
+}

@@ -4,7 +4,7 @@
 //! `--deny` when a manager sends it. A saved configuration is loaded even if those rules have
 //! changed since; only the targets that they now forbid will fail.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
@@ -12,7 +12,7 @@ use crate::base::units::{AddressFilter, timestamp};
 use crate::model::config::AGENT_CONFIG_BYTES_MAX;
 use crate::model::config::{self, Problem};
 use crate::model::{Id, Revision, Target, Wall};
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::log::{self, LogLimit};
 
 /// Maximum size of the revision line that precedes the configuration in the file.
@@ -58,7 +58,7 @@ fn replaces(
 /// Tracks the revision of the agent's active configuration, and saves each new one to disk.
 #[derive(Debug)]
 pub struct ActiveConfig {
-    path: PathBuf,
+    file: StateFile,
     reach: AddressFilter,
     pub revision: Option<Revision>,
     /// Whether the configuration has no targets.
@@ -70,26 +70,24 @@ pub struct ActiveConfig {
 impl ActiveConfig {
     /// Loads the saved configuration from `dir`, and returns it with its targets.
     ///
-    /// If the file is unusable, the error is logged, the file is left in place, and no targets are
-    /// returned.
+    /// If the file is unusable, that is logged and no targets are returned.
     ///
     /// The address filter `reach` applies only to configurations that managers send later. The
     /// saved targets are not checked against it.
     pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
-        let path = dir.join("config.jsonl");
-        let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {
-            None => (None, Vec::new()),
-            Some(Ok((revision, targets))) => (Some(revision), targets),
-            Some(Err(text)) => {
-                let path = path.display();
-                log::line(format_args!(
-                    "last configuration {path}: {text}; nothing is probed until a manager connects"
-                ));
-                (None, Vec::new())
-            }
-        };
+        let file = StateFile::new(dir.join("config.jsonl"), "a configuration")
+            .with_limit(AGENT_CONFIG_BYTES_MAX + REVISION_BYTES_MAX);
+        let was_saved = files::exists(file.path());
+        let saved = file.load_with(parse).inspect_err(|error| log::line(error)).unwrap_or_default();
+        if was_saved && saved.is_none() {
+            log::line(
+                "the last configuration is unusable; nothing is probed until a manager connects",
+            );
+        }
+        let (revision, targets) = saved.unzip();
+        let targets = targets.unwrap_or_default();
         let is_empty = targets.is_empty();
-        (ActiveConfig { path, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
+        (ActiveConfig { file, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
     }
 
     /// Validates, saves and activates a configuration that a manager has sent.
@@ -111,7 +109,7 @@ impl ActiveConfig {
             .revision
             .as_ref()
             .filter(|current| !self.is_empty || current.owner == offered.owner);
-        let since = files::modified(&self.path);
+        let since = files::modified(self.file.path());
         if !replaces(current, since, offered, take_over).map_err(|text| vec![text])? {
             return Ok(None);
         }
@@ -121,7 +119,7 @@ impl ActiveConfig {
         // to copy.
         text.insert_str(0, &format!("{}\n", offered.json()));
         text.push('\n');
-        files::replace(&self.path, text.as_bytes()).map_err(|error| vec![error.to_string()])?;
+        self.file.save_bytes(text.as_bytes()).map_err(|error| vec![error.to_string()])?;
         self.revision = Some(offered.clone());
         self.is_empty = targets.is_empty();
         Ok(Some(targets))
@@ -132,7 +130,7 @@ impl ActiveConfig {
         if self.revision.as_ref().is_none_or(|r| r.owner != owner) {
             return Ok(false);
         }
-        files::remove(&self.path)?;
+        self.file.remove()?;
         self.revision = None;
         self.is_empty = true;
         Ok(true)
@@ -143,10 +141,8 @@ fn problem_texts(problems: Vec<Problem>) -> Vec<String> {
     problems.iter().map(Problem::to_string).collect()
 }
 
-/// Reads the saved file, which is a revision line followed by the configuration.
-fn read(path: &Path) -> Result<(Revision, Vec<Target>), String> {
-    let bytes = files::read_bounded(path, AGENT_CONFIG_BYTES_MAX + REVISION_BYTES_MAX)
-        .map_err(|error| error.to_string())?;
+/// Parses the saved file, which is a revision line followed by the configuration.
+fn parse(bytes: &[u8]) -> Result<(Revision, Vec<Target>), String> {
     let newline = bytes.iter().position(|b| *b == b'\n').ok_or("no revision line")?;
     let (head, text) = bytes.split_at(newline);
     let value = json::parse(head).map_err(|error| format!("revision line: {error}"))?;

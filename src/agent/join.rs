@@ -18,7 +18,7 @@ use crate::net::link::protocol::Role;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::log;
 
 const KEY_FILE: &str = "manager.key";
@@ -106,7 +106,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     let channel = channel.map_err(|error| explain_rejection(error, dir, invitation))?;
     let key = Key::new(invitation.agent.clone(), channel.session_secret);
     files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
-    files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
+    address_file(dir).save_bytes(format!("{}\n", invitation.manager).as_bytes())
 }
 
 /// Adds troubleshooting advice to an error from connecting to the manager.
@@ -164,13 +164,14 @@ pub struct Joined {
 /// Loads what the last `join` saved in `dir`. Returns `None` if the agent has never joined a
 /// manager.
 pub fn load_joined(dir: &Path) -> Result<Option<Joined>> {
-    let path = dir.join(ADDRESS_FILE);
-    if !files::exists(&path) {
-        return Ok(None);
-    }
-    let text = files::read_bounded(&path, ADDRESS_BYTES_MAX)?;
-    let address = encoding::single_value(&text).parse().map_err(|problem: String| {
-        Error::new(format!("read {}: {problem}; join again", path.display()))
+    // A damaged file stays in place, so that the agent doesn't start as if it had never joined.
+    let address = address_file(dir).read_with(|bytes| {
+        let address = encoding::single_value(bytes).parse();
+        address.map_err(|problem: String| format!("{problem}; join again"))
     })?;
-    Ok(Some(Joined { manager: address, key_file: dir.join(KEY_FILE) }))
+    Ok(address.map(|manager| Joined { manager, key_file: dir.join(KEY_FILE) }))
+}
+
+fn address_file(dir: &Path) -> StateFile {
+    StateFile::new(dir.join(ADDRESS_FILE), "an address").with_limit(ADDRESS_BYTES_MAX)
 }

@@ -10,7 +10,7 @@
 //! list's capacity.
 
 use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::rollbacks;
 use super::spool::RunPart;
@@ -20,7 +20,7 @@ use crate::model::key::{Key, Rights};
 use crate::model::record::SEQ_MAX;
 use crate::model::{Epoch, Id, Mono, Name};
 use crate::net::link::protocol::{EpochRange, Fork, Hello, IDLE_TIMEOUT_S};
-use crate::sys::files;
+use crate::sys::files::StateFile;
 use crate::sys::journal::InFlight;
 use crate::sys::log;
 
@@ -69,7 +69,7 @@ struct Progress {
 
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
-    path: PathBuf,
+    file: StateFile,
     /// The `since_run` (the agent run in which a manager first connected) to give to a new manager.
     /// This is normally the number of the agent's current run. If the list of managers was lost, it
     /// is 0, because a seemingly new manager may have connected during any earlier run.
@@ -90,15 +90,15 @@ impl KnownManagers {
     /// loss, a seemingly new manager may have connected before. Its `since_run` (the run in which
     /// it first connected) is therefore set to 0.
     pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
-        let path = dir.join("managers.json");
-        let saved = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
+        let file = StateFile::new(dir.join("managers.json"), "a list of managers");
+        let saved = file.load::<Vec<KnownManager>>()?;
         let is_new = saved.is_none() && run == 1;
         let was_lost = match &saved {
             Some(list) => list.iter().any(|manager| manager.since_run == 0),
             None => !is_new,
         };
         let managers = KnownManagers {
-            path,
+            file,
             since: if was_lost { 0 } else { run },
             known: saved.unwrap_or_default(),
             serial: 0,
@@ -446,7 +446,7 @@ impl KnownManagers {
     }
 
     fn save(&self) -> Result<()> {
-        files::save_json(&self.path, &self.known)
+        self.file.save(&self.known)
     }
 }
 

@@ -19,7 +19,7 @@ use crate::net::http::{DeliveryError, HOURLY, Retry};
 use crate::net::link::protocol::TargetNow;
 use crate::net::{dial::dial_once, listen, resolve::Resolver};
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::StateFile;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
@@ -117,26 +117,26 @@ pub fn start(
     dir: &Path,
 ) -> Result<()> {
     let agent = Arc::clone(agent);
-    let path = dir.join("away.json");
-    let notified = files::load_state(&path, "a time")?;
+    let file = StateFile::new(dir.join("away.json"), "a time");
+    let notified = file.load()?;
     let mut watchdog = Watchdog { notified, ..Watchdog::default() };
     threads::start("alert", STACK_BYTES, move || {
         loop {
             clock::sleep(POLL_INTERVAL);
-            poll(&agent, &resolver, &receiver, &mut watchdog, &path);
+            poll(&agent, &resolver, &receiver, &mut watchdog, &file);
         }
     })?;
     Ok(())
 }
 
-/// Delivers a notification if one is due, and saves the new state to `path`. If the delivery fails,
+/// Delivers a notification if one is due, and saves the new state to `file`. If the delivery fails,
 /// a later call retries it with the same message ID.
 fn poll(
     agent: &Agent,
     resolver: &Resolver,
     receiver: &AlertReceiver,
     watchdog: &mut Watchdog,
-    path: &Path,
+    file: &StateFile,
 ) {
     let Some((manager, last_contact)) = lock(&agent.managers).last_contact() else {
         return;
@@ -173,9 +173,9 @@ fn poll(
     *watchdog = Watchdog::default();
     let saved = if condition == Condition::Away {
         watchdog.notified = Some(since);
-        files::save_json(path, &since)
+        file.save(&since)
     } else {
-        files::remove(path)
+        file.remove()
     };
     saved.unwrap_or_else(log::line);
 }

@@ -4,14 +4,14 @@
 //! Records are missing if a spool file was removed, or if a manager is restored from a backup and
 //! asks for records that the agent has already deleted.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::model::{Epoch, Mono};
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::StateFile;
 use crate::sys::journal::InFlight;
 
 /// Maximum number of agent runs to remember. Beyond this limit, the runs with the fewest records
@@ -47,7 +47,7 @@ object_fields!(Run: epoch, order, last, left_over; in_flight);
 
 /// The agent's runs, as saved in `runs.json`.
 pub struct RunLog {
-    path: PathBuf,
+    file: StateFile,
     /// The agent's runs (one for each time it was started), oldest first.
     pub all: Vec<Run>,
     is_dirty: bool,
@@ -58,10 +58,9 @@ impl RunLog {
     /// Loads the list of the agent's runs from the data directory. A corrupt file is renamed and
     /// ignored.
     pub fn open(dir: &Path) -> Result<RunLog> {
-        let path = dir.join("runs.json");
-        let runs = files::load_state(&path, "a list of runs")?;
-        let runs = runs.unwrap_or_default();
-        Ok(RunLog { path, all: runs, is_dirty: false, save_at: clock::mono() })
+        let file = StateFile::new(dir.join("runs.json"), "a list of runs");
+        let runs = file.load()?.unwrap_or_default();
+        Ok(RunLog { file, all: runs, is_dirty: false, save_at: clock::mono() })
     }
 
     /// Returns the ordinal number for a new run of the agent process.
@@ -119,11 +118,11 @@ impl RunLog {
         run.map(Run::all_in_flight).unwrap_or_default()
     }
 
-    /// Returns the file's path and a snapshot of its content, so that the caller can write it
+    /// Returns the file and a snapshot of its content, so that the caller can write it
     /// without holding a lock.
-    pub fn snapshot(&self) -> (PathBuf, Vec<Run>) {
+    pub fn snapshot(&self) -> (StateFile, Vec<Run>) {
         let runs = self.all.iter().map(|run| Run { left_over: run.all_in_flight(), ..run.clone() });
-        (self.path.clone(), runs.collect())
+        (self.file.clone(), runs.collect())
     }
 }
 
@@ -143,8 +142,8 @@ mod tests {
     use super::*;
 
     fn write(runs: &RunLog) {
-        let (path, runs) = runs.snapshot();
-        files::save_json(&path, &runs).unwrap();
+        let (file, runs) = runs.snapshot();
+        file.save(&runs).unwrap();
     }
 
     fn ends(runs: &RunLog) -> Vec<(u64, u64)> {

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ use crate::net::delivery::Route;
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
 use crate::sys::clock;
 use crate::sys::environment;
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// How often the histories are checked for new results.
@@ -70,8 +70,8 @@ object_fields!(Progress: places, delivered, missed, refused, delivered_at, faili
 /// An export's configuration and progress, for display.
 pub type ExportRow = (ExportRule, Progress);
 
-fn progress_path(data: &Path, name: &Name) -> PathBuf {
-    data.join("exports").join(format!("{name}.json"))
+fn progress_file(data: &Path, name: &Name) -> StateFile {
+    StateFile::new(data.join("exports").join(format!("{name}.json")), "an export's progress")
 }
 
 /// The running exports, by name.
@@ -182,8 +182,7 @@ struct Outbox {
 impl Export {
     fn load(manager: &Shared, rule: &ExportRule) -> Result<Arc<Export>> {
         files::ensure_dir(&manager.data().join("exports"))?;
-        let path = progress_path(manager.data(), &rule.name);
-        let progress = files::load_state(&path, "an export's progress")?.unwrap_or_default();
+        let progress = progress_file(manager.data(), &rule.name).load()?.unwrap_or_default();
         Ok(Arc::new(Export {
             rule: rule.clone(),
             progress: Mutex::new(progress),
@@ -410,9 +409,7 @@ impl Export {
         if *stopped {
             return;
         }
-        if let Err(error) =
-            files::save_json(&progress_path(manager.data(), &self.rule.name), &progress)
-        {
+        if let Err(error) = progress_file(manager.data(), &self.rule.name).save(&progress) {
             manager.report_failure(error.to_string());
         }
     }

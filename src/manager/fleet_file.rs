@@ -17,7 +17,7 @@ use crate::model::config::{
 };
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
-use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, Owner};
+use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, Owner, StateFile};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -183,7 +183,7 @@ pub fn change<T>(
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
 pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
-    let bytes = pins::apply_saved(data, read_bytes(path)?).bytes;
+    let bytes = pins::apply_to_text(&pins::read(data), read_bytes(path)?).bytes;
     let mut fleet = parse_and_check(&bytes, path, KeyRule::Waived)?;
     attach_catalogue(&mut fleet, data, now)?;
     Ok(fleet)
@@ -214,12 +214,13 @@ pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<Cat
     let mut load_zone = |window: &mut Maintenance| {
         load_window_zones(from_mut(window), &mut loader, &mut Problems::default());
     };
-    let stored = read_if_exists(&data.join(CATALOGUE_FILE), CATALOGUE_BYTES_MAX)?;
-    let (mut catalogue, damaged) = Catalogue::parse(&stored, now, &mut load_zone);
-    let source = match damaged {
-        0 if catalogue.is_empty() => CatalogueSource::Created,
-        0 => CatalogueSource::File,
-        lines => CatalogueSource::DamagedFile(lines),
+    let stored =
+        catalogue_file(data).read_with(|bytes| Ok(Catalogue::parse(bytes, now, &mut load_zone)))?;
+    let (mut catalogue, source) = match stored {
+        None => (Catalogue::parse(b"", now, &mut load_zone).0, CatalogueSource::Created),
+        Some((catalogue, 0)) if !catalogue.is_empty() => (catalogue, CatalogueSource::File),
+        // An empty file has lost at least one line.
+        Some((catalogue, lines)) => (catalogue, CatalogueSource::DamagedFile(lines.max(1))),
     };
 
     if catalogue.is_empty() && has_been_used(data) {
@@ -246,17 +247,16 @@ fn has_been_used(data: &Path) -> bool {
 
 /// Atomically saves the catalogue.
 pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
-    files::replace(&data.join(CATALOGUE_FILE), catalogue.to_text().as_bytes())
+    catalogue_file(data).save_bytes(catalogue.to_text().as_bytes())
 }
 
 /// Backs up the catalogue file before its damaged lines are dropped. Returns the backup's path.
 pub(crate) fn back_up_catalogue(data: &Path) -> Result<PathBuf> {
-    let backup = data.join(format!("{CATALOGUE_FILE}.bad"));
-    files::replace(
-        &backup,
-        &files::read_bounded(&data.join(CATALOGUE_FILE), CATALOGUE_BYTES_MAX)?,
-    )?;
-    Ok(backup)
+    catalogue_file(data).keep_copy()
+}
+
+fn catalogue_file(data: &Path) -> StateFile {
+    StateFile::new(data.join(CATALOGUE_FILE), "a catalogue").with_limit(CATALOGUE_BYTES_MAX)
 }
 
 /// Saves the path and content of the fleet file in the data directory. Files that are already up to

@@ -11,9 +11,8 @@ use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::model::config::{Fleet, FleetTarget, KeyRule, TARGETS_MAX, parse_fleet};
 use crate::model::{DownWhen, Name};
-use crate::sys::files;
-
-const FILE: &str = "pinned.json";
+use crate::sys::files::StateFile;
+use crate::sys::log;
 
 /// A rule that allows only certain agents to probe the targets at an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,19 +62,24 @@ pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
 /// A pin restricts which agents may probe the targets at an address.
 pub(crate) fn save(data: &Path, pins: &[Pin]) -> Result<()> {
     let mut all = pins.to_vec();
-    let earlier = load(data).into_iter();
+    let earlier = load(data)?.into_iter();
     all.extend(earlier.filter(|old| pins.iter().all(|new| new.address != old.address)));
     all.truncate(TARGETS_MAX);
-    files::save_json(&data.join(FILE), &all)
+    file(data).save(&all)
 }
 
-/// Returns whether the data directory holds any pins (restrictions of targets to certain agents).
-pub(crate) fn are_saved(data: &Path) -> bool {
-    files::exists(&data.join(FILE))
+/// Loads the saved pins for the manager that owns `data`. See [`StateFile::load`].
+pub(crate) fn load(data: &Path) -> Result<Vec<Pin>> {
+    Ok(file(data).load()?.unwrap_or_default())
 }
 
-fn load(data: &Path) -> Vec<Pin> {
-    files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
+/// Reads the saved pins without changing anything. An unusable file is logged and ignored.
+pub(crate) fn read(data: &Path) -> Vec<Pin> {
+    file(data).read().inspect_err(|error| log::line(error)).unwrap_or_default().unwrap_or_default()
+}
+
+fn file(data: &Path) -> StateFile {
+    StateFile::new(data.join("pinned.json"), "a list of pinned targets")
 }
 
 /// A fleet file with the saved pins applied. A pin restricts a target to certain agents.
@@ -85,13 +89,12 @@ pub(crate) struct Pinned {
     pub targets: Vec<Name>,
 }
 
-/// Restricts the targets in a fleet file's content to certain agents, according to the saved pins.
+/// Restricts the targets in a fleet file's content to certain agents, according to `pins`.
 /// Invalid content is returned unchanged, so that errors refer to the right positions.
-pub(crate) fn apply_saved(data: &Path, bytes: Vec<u8>) -> Pinned {
-    let pins = load(data);
+pub(crate) fn apply_to_text(pins: &[Pin], bytes: Vec<u8>) -> Pinned {
     if !pins.is_empty() {
         if let Ok(mut fleet) = parse_fleet(&bytes, KeyRule::Waived) {
-            let targets = apply(&pins, &mut fleet);
+            let targets = apply(pins, &mut fleet);
             if !targets.is_empty() {
                 return Pinned { bytes: fleet.to_json().into_bytes(), targets };
             }
@@ -126,13 +129,13 @@ mod tests {
     fn saved_pins_apply_only_to_targets_that_the_file_does_not_assign() {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path();
-        assert_eq!(apply_saved(data, FLEET.into()).bytes, FLEET.as_bytes());
+        assert_eq!(apply_to_text(&read(data), FLEET.into()).bytes, FLEET.as_bytes());
 
         save(data, &[pin("10.0.0.9:80", "shop"), pin("10.0.0.1:80", "local")]).unwrap();
         save(data, &[pin("10.0.0.9:80", "local"), pin("203.0.113.1:80", "removed")]).unwrap();
-        let pinned = apply_saved(data, FLEET.into());
+        let pinned = apply_to_text(&read(data), FLEET.into());
         assert_eq!(pinned.targets.join(" "), "nas gate");
         assert_eq!(probers(&pinned.bytes), ["local", "attic local", "all", "shop", "attic"]);
-        assert_eq!(apply_saved(data, b"{".into()).bytes, b"{");
+        assert_eq!(apply_to_text(&read(data), b"{".into()).bytes, b"{");
     }
 }

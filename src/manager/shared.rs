@@ -29,7 +29,7 @@ use crate::net::stream::TimedStream;
 use crate::sys::boot_time;
 use crate::sys::clock;
 use crate::sys::clock::steady::{Reading, SteadyClock};
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES};
 
@@ -54,7 +54,6 @@ const FAILING_MAX: usize = 100;
 const FIRST_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of concurrent history fsyncs.
 const SYNCS_MAX: usize = 1000;
-const EVENTS: &str = "events.json";
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {
@@ -125,7 +124,7 @@ impl Shared {
     /// Restores the state that is saved in the data directory.
     pub fn load(options: ManagerOptions) -> Result<Shared> {
         let data = &options.data;
-        let announced = files::load_with_spare(&data.join(EVENTS), "a list of events")?;
+        let announced = events_file(data).load_with_spare()?;
         let board = announced.map_or_else(Board::default, Board::from_saved);
         Ok(Shared {
             identity: files::load_or_create_identity(data)?,
@@ -410,7 +409,7 @@ impl Shared {
         }
         let announced = board.saved_announcements();
         drop(board);
-        match files::save_with_spare(&self.data().join(EVENTS), &announced) {
+        match events_file(self.data()).save_with_spare(&announced) {
             Ok(_) => *saved = latest,
             Err(error) => {
                 self.board().has_unsaved_gaps |= has_new_gaps;
@@ -427,6 +426,10 @@ pub fn read_clocks() -> Reading {
     let uptime_ms = files::uptime_ms().or_else(|| boot_time::uptime_ms(wall, mono));
     let slept_ms = uptime_ms.map_or(0, |up_ms| up_ms.saturating_sub(mono.0 / 1000));
     Reading { wall, mono, slept_ms }
+}
+
+fn events_file(data: &Path) -> StateFile {
+    StateFile::new(data.join("events.json"), "a list of events")
 }
 
 #[cfg(test)]

@@ -18,13 +18,13 @@ use crate::base::units::parse_human_duration;
 use crate::model::config::{Catalogue, FORGOTTEN, Fleet, Selection};
 use crate::model::maintenance::{GROUP, Pattern, Span, TargetAndGroup, any_matches};
 use crate::model::{Name, TargetAddress, Wall};
-use crate::sys::files;
+use crate::sys::files::StateFile;
+use crate::sys::log;
 
 #[cfg(not(test))]
 #[doc(hidden)]
 pub use crate::compat::in_manager_silences::*;
 
-const FILE: &str = "silences.json";
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
 /// The maximum number of maintenance periods per target that can be excluded from uptime, enough
@@ -140,11 +140,20 @@ impl Silences {
     /// Loads the silences from the data directory. A missing file means that there are none. A
     /// corrupt file is moved aside, so that a new one can be written.
     pub fn load(data: &Path) -> Result<Silences> {
-        Ok(files::load_state(&data.join(FILE), "a list of silences")?.unwrap_or_default())
+        Ok(file(data).load()?.unwrap_or_default())
+    }
+
+    /// Reads the silences without changing anything. An unusable file is logged and ignored.
+    pub(crate) fn read(data: &Path) -> Silences {
+        file(data)
+            .read()
+            .inspect_err(|error| log::line(error))
+            .unwrap_or_default()
+            .unwrap_or_default()
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::save_json(&data.join(FILE), self)
+        file(data).save(self)
     }
 
     /// Updates the silences' patterns to follow renamed targets. Also deletes the silences of
@@ -466,6 +475,10 @@ fn check_patterns(patterns: &[Pattern], fleet: &Fleet) -> Result<()> {
     }
 }
 
+fn file(data: &Path) -> StateFile {
+    StateFile::new(data.join("silences.json"), "a list of silences")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -730,9 +743,9 @@ mod tests {
         for (text, count) in
             [("", 0), ("{}", 0), (&fine.replace("\"a\"", "\"a b\""), 0), (&fine, 1)]
         {
-            std::fs::write(dir.path().join(FILE), text).unwrap();
+            std::fs::write(file(dir.path()).path(), text).unwrap();
             assert_eq!(Silences::load(dir.path()).unwrap().silences.len(), count, "{text}");
-            assert_eq!(dir.path().join(FILE).exists(), count == 1, "{text}");
+            assert_eq!(file(dir.path()).path().exists(), count == 1, "{text}");
         }
     }
 

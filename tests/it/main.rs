@@ -24,6 +24,7 @@ mod script;
 mod server;
 mod silence;
 mod sites;
+mod state_files;
 mod support;
 mod target;
 mod tidy;

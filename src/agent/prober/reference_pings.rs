@@ -1,29 +1,30 @@
 //! The `path` thread, which pings the gateway and the ISP's router, and runs the timers of
 //! [`crate::probe::path`].
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::{Prober, SLEEP_MAX, lock};
 use crate::net::listen;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
 use crate::probe::path::{HopPing, HopReply, Route};
+use crate::sys::files::StateFile;
 use crate::sys::threads::{self, STACK_BYTES};
-use crate::sys::{clock, files};
+use crate::sys::{clock, log};
 
 /// The file that stores how many hops away the gateway and the ISP's router are, so that they don't
 /// have to be rediscovered after a restart.
 pub(super) struct RouteFile {
-    path: PathBuf,
+    file: StateFile,
     pub saved: Option<Route>,
 }
 
 impl RouteFile {
     pub fn load(dir: &Path) -> RouteFile {
-        let path = dir.join("route.json");
+        let file = StateFile::new(dir.join("route.json"), "a route");
         // Ignore a missing or unusable file, because the routers can be discovered again.
-        let saved = files::load_state(&path, "a route").unwrap_or_default();
-        RouteFile { path, saved }
+        let saved = file.load().inspect_err(|error| log::line(error)).unwrap_or_default();
+        RouteFile { file, saved }
     }
 
     /// Saves `route` to disk if it has changed. If saving fails, the next call tries again.
@@ -32,8 +33,8 @@ impl RouteFile {
             return;
         }
         let outcome = match &route {
-            Some(route) => files::save_json(&self.path, route),
-            None => files::remove(&self.path),
+            Some(route) => self.file.save(route),
+            None => self.file.remove(),
         };
         if outcome.is_ok() {
             self.saved = route;

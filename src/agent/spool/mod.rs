@@ -408,9 +408,9 @@ impl Spool {
         if !runs.take_save_due(clock::mono()) {
             return;
         }
-        let (path, snapshot) = runs.snapshot();
+        let (file, snapshot) = runs.snapshot();
         drop(runs);
-        let outcome = files::save_json(&path, &snapshot);
+        let outcome = file.save(&snapshot);
         if outcome.is_err() {
             lock(&self.runs).mark_unsaved();
         }

@@ -4,7 +4,6 @@
 //! shared lock is held while sending or saving, so a slow receiver or disk delays nothing else.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -19,7 +18,7 @@ use crate::net::delivery::{Attempt, Receipt, deliver};
 use crate::net::http::DeliveryError;
 use crate::sys::clock;
 use crate::sys::environment;
-use crate::sys::files;
+use crate::sys::files::StateFile;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
@@ -31,7 +30,7 @@ pub struct Receivers(Mutex<BTreeMap<Name, Arc<Running>>>);
 
 #[derive(Debug, Default)]
 struct Running {
-    path: PathBuf,
+    file: StateFile,
     receiver: Mutex<Receiver>,
     notifier: Notifier,
     /// Whether the receiver has been removed. This lock is held while writing the state file, so
@@ -130,9 +129,10 @@ impl Running {
     fn load(manager: &Shared, rule: AlertRule, selection: Selection) -> Result<Arc<Running>> {
         let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
-        let state = files::load_with_spare(&path, "a receiver's state")?.unwrap_or_default();
+        let file = StateFile::new(path, "a receiver's state");
+        let state = file.load_with_spare()?.unwrap_or_default();
         let receiver = Mutex::new(Receiver::new(rule, selection, state));
-        Ok(Arc::new(Running { path, receiver, ..Running::default() }))
+        Ok(Arc::new(Running { file, receiver, ..Running::default() }))
     }
 
     fn start(self: &Arc<Running>, manager: &Arc<Shared>, name: &Name) -> Result<()> {
@@ -207,7 +207,7 @@ impl Running {
         if *stopped {
             return;
         }
-        let result = files::save_with_spare(&self.path, state);
+        let result = self.file.save_with_spare(state);
         // Treat `Ok(false)` as a failure too. It means that the disk is full, and that the state
         // was written to a preallocated spare file instead.
         if result != Ok(true) {

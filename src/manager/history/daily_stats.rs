@@ -16,9 +16,8 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::{Name, Wall};
-use crate::sys::files;
+use crate::sys::files::StateFile;
 
-const FILE: &str = "days.json";
 /// The maximum number of days of statistics kept per target. The latest days with data are kept,
 /// however old they are.
 const DAYS_MAX: usize = 366;
@@ -57,12 +56,14 @@ object_fields!(DailyStats: targets, until);
 object_fields!(SavedTarget: name, id, days, changes);
 
 impl DailyStats {
-    /// Loads the file from the data directory, and updates its target names to match `catalogue`. A
-    /// missing or corrupt file is treated as empty.
-    pub fn load(data: &Path, catalogue: &Catalogue) -> DailyStats {
-        let saved: DailyStats =
-            files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default();
-        saved.with_current_labels(catalogue)
+    pub(super) fn file(data: &Path) -> StateFile {
+        StateFile::new(data.join("days.json"), "daily statistics")
+    }
+
+    /// Reads the file without changing it, and updates its target names to match `catalogue`.
+    pub fn read(data: &Path, catalogue: &Catalogue) -> Result<DailyStats> {
+        let saved: DailyStats = DailyStats::file(data).read()?.unwrap_or_default();
+        Ok(saved.with_current_labels(catalogue))
     }
 
     /// Updates each target's name to its current name in `catalogue`, and drops the data that the
@@ -103,13 +104,8 @@ impl DailyStats {
         oldest
     }
 
-    /// Renames the daily statistics file if it is corrupt, so that a new one can be written.
-    pub fn move_aside_if_corrupt(data: &Path) -> Result<()> {
-        files::load_state::<DailyStats>(&data.join(FILE), "daily statistics").map(drop)
-    }
-
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::save_json(&data.join(FILE), self)
+        DailyStats::file(data).save(self)
     }
 
     /// Builds the daily statistics to save. `targets` provides the current data, which is complete
@@ -141,8 +137,7 @@ impl DailyStats {
             if current.contains(&old.name) {
                 continue;
             }
-            let last_day = decode_days(&old.days).last_key_value().map_or(0, |(day, _)| *day);
-            if last_day > cutoff_day {
+            if old.last_day() > cutoff_day {
                 saved.push(old.clone());
             }
         }
@@ -197,6 +192,15 @@ impl DailyStats {
 }
 
 impl SavedTarget {
+    /// Returns the last day with probe counts or, if none were saved, with a state change.
+    fn last_day(&self) -> u64 {
+        if let Some((day, _)) = decode_days(&self.days).last_key_value() {
+            return *day;
+        }
+        let changes = decode_changes(self.changes.as_deref().unwrap_or_default());
+        changes.last().map_or(0, |(at, _)| at.0 / Series::Days.size().0)
+    }
+
     /// Deletes the data for the periods in `forgotten`: all state changes within them, and the
     /// probe counts of every day that overlaps one.
     fn forget(&mut self, forgotten: &Spans) {
@@ -324,13 +328,13 @@ mod tests {
         let web: Name = "web".parse().unwrap();
         let names =
             parse_fleet(br#"{"targets":["web h:1"]}"#, KeyRule::Waived).unwrap().catalogue();
-        assert_eq!(DailyStats::load(dir.path(), &names), DailyStats::default());
+        assert_eq!(DailyStats::read(dir.path(), &names).unwrap(), DailyStats::default());
         let [first, second, today] = [TODAY - 2, TODAY - 1, TODAY];
         let days = [(first, probes(24, 1)), (second, probes(24, 0)), (today, probes(10, 3))];
         let all = [(names.get(&web).unwrap(), Days::from(days), Vec::new())].into_iter();
         let now = Wall(TODAY * 86_400_000);
         DailyStats::default().updated(now, all).save(dir.path()).unwrap();
-        let saved = DailyStats::load(dir.path(), &names);
+        let saved = DailyStats::read(dir.path(), &names).unwrap();
         assert_eq!(saved.days(&web, Days::new()), Days::from(days));
         // Some records are gone, and there are new ones.
         let counted = Days::from([(second, probes(7, 5)), (today, probes(12, 3))]);

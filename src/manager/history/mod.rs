@@ -5,11 +5,11 @@
 //! ```
 
 mod agent_rows;
+pub(crate) mod archive;
 mod daily_stats;
 pub(crate) mod pruning;
 pub mod report;
 pub mod scope;
-pub(crate) mod site_archiver;
 pub(crate) mod sites;
 pub mod trends;
 pub mod uptime;

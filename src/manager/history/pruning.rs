@@ -23,9 +23,10 @@ pub(crate) fn prune_catalogue(core: &Arc<Core>) {
     if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {
         return;
     }
-    let oldest_statistic = DailyStats::load(core.data(), &core.fleet().catalogue).oldest();
-    let outcome = oldest_record(core.data())
-        .and_then(|oldest| core.prune_catalogue(horizon.min(oldest).min(oldest_statistic)));
+    let outcome = DailyStats::read(core.data(), &core.fleet().catalogue).and_then(|days| {
+        let oldest = oldest_record(core.data())?.min(days.oldest());
+        core.prune_catalogue(horizon.min(oldest))
+    });
     if let Err(error) = outcome {
         core.report_failure(error.to_string());
     }

@@ -16,9 +16,8 @@ use crate::manager::evaluate::timeline::StateChange;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Id, Name, Wall};
-use crate::sys::files;
+use crate::sys::files::StateFile;
 
-const FILE: &str = "sites.json";
 /// The maximum number of outages that are saved for each site (an agent's location). The same limit
 /// applies to the number of saved periods in which the agent was running.
 const SAVED_MAX: usize = 1_000;
@@ -141,13 +140,12 @@ impl SavedSites {
         SavedSites { sites, until }
     }
 
-    /// Loads the file from the data directory. A missing or corrupt file is treated as empty.
-    pub fn load(data: &Path) -> SavedSites {
-        files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
+    pub(super) fn file(data: &Path) -> StateFile {
+        StateFile::new(data.join("sites.json"), "the outages of sites")
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::save_json(&data.join(FILE), self)
+        SavedSites::file(data).save(self)
     }
 
     /// Replaces the part of `known` before `from` with the site's saved timeline. `known` was built

@@ -12,7 +12,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::daily_stats::{DailyStats, Days, day_span};
+use super::archive::{self, Archive};
+use super::daily_stats::{Days, day_span};
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
@@ -28,7 +29,8 @@ use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::charts::{Charts, Probes, Series};
 use crate::model::{Mono, Name, NameInterner, Wall, millis};
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::StateFile;
+use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -45,7 +47,6 @@ const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
 /// exhaust memory.
 pub(super) const CHANGES_MAX: usize = 1_000;
 const DAY: Duration = Duration::from_secs(86_400);
-const COUNTERS_FILE: &str = "counters.json";
 /// The windows for which uptime is shown, as a label and a length in days.
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
 
@@ -172,7 +173,7 @@ impl Trends {
     /// The background thread's main loop, which reads new records and periodically saves the
     /// statistics.
     fn run(&self, core: &Core) {
-        if let Err(error) = DailyStats::move_aside_if_corrupt(core.data()) {
+        if let Err(error) = archive::set_aside_damaged(core.data()) {
             core.report_failure(error.to_string());
         }
         // `Mono(0)` makes the first save happen as soon as all stored records have been read.
@@ -205,16 +206,16 @@ impl Trends {
             .counters
             .rows
             .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
-        let daily_stats =
-            trend_data.past.long_term_stats(core.now()).with_current_labels(&fleet.catalogue());
-        trend_data.past.connections.extend(core.site_contexts(core.now()));
-        let sites = trend_data.past.sites_to_save(core.now());
+        let now = core.now();
+        let archive = Archive::new(core, &mut trend_data.past, |past, target| {
+            past.days(target, now, &Selection::default())
+        });
         let counters = trend_data.counters.clone();
         // Release the lock before writing to disk.
         drop(trend_data);
 
-        let counters_result = files::save_json(&core.data().join(COUNTERS_FILE), &counters);
-        for result in [daily_stats.save(core.data()), sites.save(core.data()), counters_result] {
+        let archived = archive.and_then(|archive| archive.save(core.data()));
+        for result in [archived, Counters::file(core.data()).save(&counters)] {
             if let Err(error) = result {
                 core.report_failure(error.to_string());
             }
@@ -433,26 +434,18 @@ impl HistoryWindow<Charts> {
         }
         days
     }
-
-    /// Builds the daily statistics, which are kept even after the underlying records are deleted.
-    fn long_term_stats(&mut self, now: Wall) -> DailyStats {
-        self.update_timelines(now);
-        let all = Selection::default();
-        let known = self.scope.catalogue.targets();
-        let targets =
-            known.filter(|target| self.scope.targets.contains_key(&target.label)).map(|target| {
-                let changes = self.changes(&target.label, None, Wall(0), &all).into_owned();
-                (target, self.days(&target.label, now, &all), changes)
-            });
-        self.saved.updated(now, targets)
-    }
 }
 
 impl Counters {
+    fn file(data: &Path) -> StateFile {
+        StateFile::new(data.join("counters.json"), "the counters of metrics")
+    }
+
     /// Loads the saved metric counters. If there are none, the counters start at zero and count
     /// only the records that are stored from now on.
     fn load(data: &Path) -> Result<Counters> {
-        let saved = files::load_json(&data.join(COUNTERS_FILE)).ok().flatten();
+        let saved =
+            Counters::file(data).load().inspect_err(|error| log::line(error)).unwrap_or_default();
         let counted = positions(data, Wall::LAST)?;
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
@@ -571,7 +564,10 @@ mod tests {
                 }
             });
             let mut past: HistoryWindow<Charts> = past.unwrap();
-            past.long_term_stats(NOW).save(data).unwrap();
+            past.update_timelines(NOW);
+            let days = past
+                .days_to_save(NOW, |past, target| past.days(target, NOW, &Selection::default()));
+            days.save(data).unwrap();
             past.outages(window, &Selection::default(), |_| true).len()
         };
         assert_eq!([0, 8, 0, 4, 0].map(&mut read), [6; 5]);

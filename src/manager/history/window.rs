@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::agent_rows::{AgentReplay, HistoricalRow};
-use super::daily_stats::DailyStats;
+use super::daily_stats::{DailyStats, Days};
 use super::scope::Scope;
 use super::sites::{SavedSites, SiteReport};
 use super::uptime::{DownSpan, Uptime};
@@ -33,6 +33,7 @@ use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
+use crate::sys::log;
 
 /// The maximum number of outages that pages and the API list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
@@ -112,6 +113,8 @@ pub struct HistoryWindow<C> {
     /// Saved daily statistics, which cover the period whose records have been deleted.
     pub saved: DailyStats,
     saved_sites: SavedSites,
+    /// Whether `saved` or `saved_sites` is empty only because its file was unusable.
+    pub(super) lacks_saved: bool,
     /// The connection status and past disconnections of each agent, as the manager observed them.
     pub(super) connections: HashMap<Name, SiteContext>,
 }
@@ -128,15 +131,15 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         now: Wall,
         mut on_record: impl FnMut(&Matcher, &Name, RunId, &Record),
     ) -> Result<HistoryWindow<C>> {
-        let saved = DailyStats::load(data, &scope.catalogue);
         let mut history = HistoryWindow {
             scope,
             fleet: Arc::clone(fleet),
             data: data.to_path_buf(),
-            saved,
             ..HistoryWindow::default()
         };
-        history.saved_sites = SavedSites::load(data);
+        if let Err(error) = history.read_saved() {
+            log::line(error);
+        }
         for (agent, id, dir) in replay::histories(data)? {
             let state = AgentState::load(data, &agent)?;
             history.connections.insert(agent.clone(), state.site_context(state.saved));
@@ -169,6 +172,18 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             history.replays.entry(agent).or_default().insert(id, agent_replay);
         }
         Ok(history)
+    }
+
+    /// Reads the saved timelines of targets and sites. If one file is unusable, the other still
+    /// counts.
+    pub(super) fn read_saved(&mut self) -> Result<()> {
+        let days =
+            DailyStats::read(&self.data, &self.scope.catalogue).map(|days| self.saved = days);
+        let sites = SavedSites::file(&self.data)
+            .read()
+            .map(|sites| self.saved_sites = sites.unwrap_or_default());
+        self.lacks_saved = days.is_err() || sites.is_err();
+        days.and(sites)
     }
 
     /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the
@@ -666,6 +681,23 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             }
         }
         context
+    }
+
+    /// Returns the timeline of each target, converted for saving to disk, with the daily probe
+    /// counts that `days` returns for it.
+    pub(super) fn days_to_save(
+        &self,
+        now: Wall,
+        days: impl Fn(&Self, &Name) -> Days,
+    ) -> DailyStats {
+        let all = Selection::default();
+        let known = self.scope.catalogue.targets();
+        let targets =
+            known.filter(|target| self.scope.targets.contains_key(&target.label)).map(|target| {
+                let changes = self.changes(&target.label, None, Wall(0), &all).into_owned();
+                (target, days(self, &target.label), changes)
+            });
+        self.saved.updated(now, targets)
     }
 
     /// Returns the availability timeline of each agent's site, converted for saving to disk.

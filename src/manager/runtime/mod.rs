@@ -134,7 +134,8 @@ impl Core {
     /// The error lists every problem, one per line. The current fleet is then unchanged.
     pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
         let stamp = files::stamp(path);
-        let bytes = pins::apply_saved(self.data(), fleet_file::read_bytes(path)?).bytes;
+        let bytes =
+            pins::apply_to_text(&pins::load(self.data())?, fleet_file::read_bytes(path)?).bytes;
         let mut fleet = fleet_file::parse_and_check(&bytes, path, self.options.key_rule)?;
 
         let mut file = lock(&self.file);

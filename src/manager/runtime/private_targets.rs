@@ -102,11 +102,12 @@ impl Core {
     /// Returns a warning that lists the targets whose restriction to certain agents is saved only
     /// in the data directory, and not in the fleet file. Returns `None` if there are none.
     fn unwritten_pins_warning(&self) -> Option<String> {
-        if !pins::are_saved(self.data()) {
+        let pins = pins::read(self.data());
+        if pins.is_empty() {
             return None;
         }
         let path = self.fleet_path()?;
-        let pinned = pins::apply_saved(self.data(), fleet_file::read_bytes(&path).ok()?).targets;
+        let pinned = pins::apply_to_text(&pins, fleet_file::read_bytes(&path).ok()?).targets;
         let fleet = self.fleet();
         let mut texts = Vec::new();
         for target in pinned.iter().filter_map(|name| fleet.target(name)) {

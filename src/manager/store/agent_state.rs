@@ -13,7 +13,7 @@ use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext}
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::net::link::protocol::EpochRange;
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::log;
 
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
@@ -177,17 +177,17 @@ impl AgentState {
 
     /// Loads an agent's state. A missing file yields the default state.
     pub fn load(data: &Path, agent: &Name) -> Result<AgentState> {
-        Ok(files::load_json(&path(data, agent))?.unwrap_or_default())
+        Ok(file(data, agent).read()?.unwrap_or_default())
     }
 
     /// Loads an agent's state, or returns `None` if the file is missing or damaged. A damaged file
     /// is moved aside, so only the manager that owns `data` may call this.
     pub fn load_own(data: &Path, agent: &Name) -> Result<Option<AgentState>> {
-        files::load_state(&path(data, agent), "an agent's state")
+        file(data, agent).load()
     }
 
     pub fn save(&self, data: &Path, agent: &Name) -> Result<()> {
-        files::save_json(&path(data, agent), self)
+        file(data, agent).save(self)
     }
 }
 
@@ -213,6 +213,10 @@ pub fn names(data: &Path) -> Result<Vec<Name>> {
     let mut names: Vec<Name> = names.collect();
     names.sort();
     Ok(names)
+}
+
+fn file(data: &Path, agent: &Name) -> StateFile {
+    StateFile::new(path(data, agent), "an agent's state")
 }
 
 /// Returns the path of an agent's state file.

@@ -12,9 +12,7 @@ use crate::base::json::object_fields;
 use crate::model::config::Fleet;
 use crate::model::heartbeat::SecretHash;
 use crate::model::{ByName, CheckKind, Name, Target, Wall};
-use crate::sys::files;
-
-const FILE: &str = "heartbeats.json";
+use crate::sys::files::StateFile;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
@@ -28,12 +26,11 @@ object_fields!(HeartbeatSecrets: named_at, secrets);
 
 impl HeartbeatSecrets {
     pub fn load(data: &Path) -> Result<HeartbeatSecrets> {
-        let saved = files::load_state(&data.join(FILE), "the secrets of heartbeats")?;
-        Ok(saved.unwrap_or_default())
+        Ok(file(data).load()?.unwrap_or_default())
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::save_json(&data.join(FILE), self)
+        file(data).save(self)
     }
 
     pub fn get(&self, target: &Name) -> Option<&str> {
@@ -75,4 +72,8 @@ impl HeartbeatSecrets {
             }
         }
     }
+}
+
+fn file(data: &Path) -> StateFile {
+    StateFile::new(data.join("heartbeats.json"), "the secrets of heartbeats")
 }

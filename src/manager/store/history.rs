@@ -18,7 +18,7 @@ use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::net::link::protocol::EpochRange;
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
     list_segments, shrink,
@@ -62,30 +62,50 @@ pub struct History {
 
 /// Reads the agent's name from the history in `dir`. Returns `None` if it is missing or invalid.
 pub fn read_agent_name(dir: &Path) -> Option<Name> {
-    let bytes = files::read_bounded(&dir.join(NAME_FILE), NAME_LEN_MAX + 1).ok()?;
-    std::str::from_utf8(&bytes).ok()?.trim_end().parse().ok()
+    name_file(dir).read_with(parse_name).ok()?
 }
 
 /// Reads the former names of the agent whose history is in `dir`, oldest first. Each is paired with
 /// the time at which the agent first connected under the next name.
 pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
-    files::load_json(&dir.join(FORMER_NAMES_FILE)).ok().flatten().unwrap_or_default()
+    former_names_file(dir).read().ok().flatten().unwrap_or_default()
 }
 
 /// Saves the agent's name. Its former name is kept too, because past target assignments refer to
 /// that name.
 fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
-    match read_agent_name(dir) {
+    let former = former_names_file(dir).load::<Vec<(Wall, Name)>>();
+    // An unreadable name doesn't justify refusing the agent's records.
+    match name_file(dir)
+        .load_with(parse_name)
+        .inspect_err(|error| log::line(error))
+        .unwrap_or_default()
+    {
         Some(saved_name) if saved_name == *name => return Ok(()),
         Some(saved_name) => {
-            let mut former = read_former_names(dir);
+            let mut former = former?.unwrap_or_default();
             former.push((clock::wall(), saved_name));
             former.drain(..former.len().saturating_sub(FORMER_NAMES_MAX));
-            files::save_json(&dir.join(FORMER_NAMES_FILE), &former)?;
+            former_names_file(dir).save(&former)?;
         }
         None => {}
     }
-    files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())
+    name_file(dir).save_bytes(format!("{name}\n").as_bytes())
+}
+
+/// Parses the file that names an agent. The newline is required, because a truncated name would
+/// pass for the name of another agent.
+fn parse_name(bytes: &[u8]) -> Result<Name, String> {
+    let text = String::from_utf8_lossy(bytes);
+    text.strip_suffix('\n').ok_or("the line is incomplete")?.trim_end().parse()
+}
+
+fn name_file(dir: &Path) -> StateFile {
+    StateFile::new(dir.join(NAME_FILE), "an agent's name").with_limit(NAME_LEN_MAX + 1)
+}
+
+fn former_names_file(dir: &Path) -> StateFile {
+    StateFile::new(dir.join(FORMER_NAMES_FILE), "a list of former names")
 }
 
 /// Registers in `runs` every agent run that has no readable segment, so that the run keeps the
@@ -131,6 +151,9 @@ impl History {
         let path = run_log::path(data, agent);
         files::ensure_dir(&data.join("runs"))?;
         let (mut runs, is_intact) = Runs::read(&path)?;
+        if !is_intact {
+            runs.keep_damaged_file();
+        }
         runs.catch_up(&index, agent, is_intact)?;
         reserve_orders(&mut runs, &index, agent)?;
         if !is_intact && index.epochs().len() > 0 {

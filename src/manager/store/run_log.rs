@@ -14,8 +14,9 @@ use crate::base::error::{Context, Result};
 use crate::base::json::{self, Field, object_fields};
 use crate::model::record;
 use crate::model::{Epoch, Id};
-use crate::sys::files::{self, disk};
+use crate::sys::files::{self, StateFile, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
+use crate::sys::log;
 
 /// Maximum number of agent runs to remember after all their records have been deleted. The manager
 /// remembers these runs so that it doesn't fetch their records from the agent again.
@@ -62,7 +63,7 @@ object_fields!(Trailer: runs);
 /// The list of one agent's runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Runs {
-    path: PathBuf,
+    file: StateFile,
     runs: HashMap<Epoch, KnownRun>,
     is_dirty: bool,
 }
@@ -85,23 +86,37 @@ impl Runs {
     /// Reads a list of runs, and returns it with a flag that says whether the file was intact.
     /// Damaged lines are skipped.
     pub fn read(path: &Path) -> Result<(Runs, bool)> {
-        let path = path.to_path_buf();
-        let mut runs = Runs { path, runs: HashMap::new(), is_dirty: false };
-        if files::stamp(&runs.path).is_none() {
-            return Ok((runs, false));
-        }
-        let bytes = files::read_bounded(&runs.path, FILE_BYTES_MAX)?;
+        let file = StateFile::new(path.to_path_buf(), "a list of runs").with_limit(FILE_BYTES_MAX);
+        let mut runs = Runs { file: file.clone(), runs: HashMap::new(), is_dirty: false };
+        let is_intact = file.read_with(|bytes| Ok(runs.add_lines(bytes)))?;
+        Ok((runs, is_intact == Some(true)))
+    }
+
+    /// Adds the runs on the intact lines of a file, and returns whether none is missing.
+    fn add_lines(&mut self, bytes: &[u8]) -> bool {
         let mut expected_count = None;
         let lines = bytes.split(|byte| *byte == b'\n');
         for value in lines.filter(|line| record::verify(line).is_ok()).flat_map(json::parse) {
             if let Ok(run) = KnownRun::read(&value) {
-                runs.runs.insert(run.run, run);
+                self.runs.insert(run.run, run);
             } else if let Ok(trailer) = Trailer::read(&value) {
                 expected_count = Some(trailer.runs);
             }
         }
-        let is_intact = expected_count == Some(runs.runs.len() as u64);
-        Ok((runs, is_intact))
+        expected_count == Some(self.runs.len() as u64)
+    }
+
+    /// Keeps a copy of a file that was not intact, unless it is missing, and logs the outcome.
+    pub(super) fn keep_damaged_file(&self) {
+        if files::exists(self.file.path()) {
+            match self.file.keep_copy() {
+                Ok(copy) => log::line(format_args!(
+                    "history: a damaged list of runs is kept as {}",
+                    copy.display()
+                )),
+                Err(error) => log::line(error),
+            }
+        }
     }
 
     /// Saves the list of the agent's runs if it has changed.
@@ -126,12 +141,12 @@ impl Runs {
     /// records from the history adds to the text, and deletion must work on a full disk.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
-        match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
+        match self.file.save_bytes(&self.with_trailer(text, padded_len)) {
             Err(error) if error.is_disk_full() => {
-                let len = files::stamp(&self.path).map_or(0, |stamp| stamp.bytes as usize);
-                disk::overwrite(&self.path, &self.with_trailer(text, len))
+                let len = files::stamp(self.file.path()).map_or(0, |stamp| stamp.bytes as usize);
+                disk::overwrite(self.file.path(), &self.with_trailer(text, len))
                     .map(drop)
-                    .context(|| format!("write {}", self.path.display()))
+                    .context(|| format!("write {}", self.file.path().display()))
             }
             result => result,
         }

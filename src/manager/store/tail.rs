@@ -18,7 +18,7 @@ use crate::manager::store::replay::{epochs, first_since, histories, last_number}
 use crate::manager::store::run_log::{self, Runs};
 use crate::model::record::SeqSpan;
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::journal::{Item, Scanner, SegmentName};
 
 /// Identifies one run of one agent.
@@ -40,10 +40,14 @@ object_fields!(Exported: places);
 /// export has delivered records.
 pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     let dir = data.join("exports");
-    let names = files::list_dir(&dir)?;
-    let exports =
-        names.iter().filter_map(|name| files::load_json::<Exported>(&dir.join(name)).ok()?);
-    Ok(exports.filter_map(|export| export.places).collect())
+    let mut positions = Vec::new();
+    for name in files::list_dir(&dir)?.iter().filter(|name| name.ends_with(".json")) {
+        let file = StateFile::new(dir.join(name), "an export's progress");
+        if let Ok(Some(Exported { places })) = file.read() {
+            positions.extend(places);
+        }
+    }
+    Ok(positions)
 }
 
 /// Returns the positions at which a [`Tail`] must start in order to read all records from the time

@@ -19,7 +19,7 @@ use crate::base::error::Result;
 use crate::model::heartbeat::{Heartbeat, SecretHash};
 use crate::model::{Failure, FailureKind, Mono, Name, QuickHash, Sample, Target};
 use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::files::{self, StateFile};
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
@@ -113,7 +113,7 @@ impl Inbox {
         drop(table);
 
         for hash in previous.into_keys() {
-            if let Err(error) = files::remove(&self.path(hash)) {
+            if let Err(error) = self.file(hash).remove() {
                 log::line(error);
             }
         }
@@ -159,7 +159,7 @@ impl Inbox {
                 // The heartbeat was removed during the write. Delete its state file, which the
                 // write may have recreated.
                 drop(table);
-                let _ = files::remove(&self.path(hash));
+                let _ = self.file(hash).remove();
                 return;
             };
             entry.is_saving = false;
@@ -176,12 +176,12 @@ impl Inbox {
 
     fn write(&self, hash: SecretHash, state: &SavedState) -> Result<()> {
         files::ensure_dir(&self.dir)?;
-        files::save_json(&self.path(hash), state)
+        self.file(hash).save(state)
     }
 
     /// Reads a state file. If it is unusable, the error is logged and the heartbeat starts afresh.
     fn load(&self, hash: SecretHash) -> Option<SavedState> {
-        match files::load_state(&self.path(hash), "the state of a heartbeat") {
+        match self.file(hash).load() {
             Ok(state) => state,
             Err(error) => {
                 log::line(error);
@@ -190,8 +190,8 @@ impl Inbox {
         }
     }
 
-    fn path(&self, hash: SecretHash) -> PathBuf {
-        self.dir.join(format!("{hash}.json"))
+    fn file(&self, hash: SecretHash) -> StateFile {
+        StateFile::new(self.dir.join(format!("{hash}.json")), "the state of a heartbeat")
     }
 
     fn poll(&self, heartbeat: &Heartbeat) -> Option<Failure> {

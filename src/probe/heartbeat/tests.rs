@@ -74,6 +74,6 @@ fn a_failed_write_is_repeated_and_a_damaged_file_is_ignored() {
     inbox.save(SecretHash::of("a"));
     assert_eq!(result(&open(dir.path(), &targets), "a"), "up");
 
-    files::replace(&inbox.path(SecretHash::of("a")), b"{\"origin\":").unwrap();
+    files::replace(inbox.file(SecretHash::of("a")).path(), b"{\"origin\":").unwrap();
     assert_eq!(result(&open(dir.path(), &targets), "a"), WAITING);
 }

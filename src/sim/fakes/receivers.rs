@@ -1,5 +1,7 @@
 //! Runs alert receivers step by step, without threads.
 
+use std::path::PathBuf;
+
 use super::*;
 use crate::base::error::Error;
 use crate::manager::board::Board;
@@ -8,6 +10,7 @@ use crate::model::alert::{
     AlertEvent, Change, DeliveryMethod, EventKind, Notification, PayloadFormat,
 };
 use crate::net::http::Retry;
+use crate::sys::files;
 use crate::sys::files::simulated as disk;
 
 impl Receivers {
@@ -65,7 +68,7 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     lock(&running.receiver).move_times(0);
     // The first turn writes the receiver's file. The manager may be killed after it.
     running.turn(&manager, |_, _| Ok(Receipt::default()));
-    assert!(files::exists(&running.path));
+    assert!(files::exists(running.file.path()));
     assert!(files::exists(&manager.data().join("events.json")));
 }
 
@@ -90,7 +93,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
         listed_max: None,
     };
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
-    files::save_with_spare(&manager.data().join("alerts/chat.json"), &kept).unwrap();
+    StateFile::new(manager.data().join("alerts/chat.json"), "state").save(&kept).unwrap();
     let refused = [
         "alert chat reaches nobody: gone: all messages are rejected; retrying hourly, and on `alert test`",
     ];

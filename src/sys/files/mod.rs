@@ -1,5 +1,5 @@
-//! File system helpers: size-limited reads, atomic replacement, the data directory and its lock,
-//! key files and random bytes.
+//! File system helpers: size-limited reads, atomic replacement, state files, the data directory and
+//! its lock, key files and random bytes.
 //!
 //! Replacement is crash-safe: after a crash, a file has either its complete old content or its
 //! complete new content.
@@ -12,7 +12,6 @@ use std::time::{Duration, SystemTime};
 
 use crate::base::crypto::base64_encode;
 use crate::base::error::{Context, Error, Result};
-use crate::base::json::{self, Field};
 use crate::base::units::format_size;
 use crate::model::key::Identity;
 use crate::model::{Name, Wall};
@@ -26,9 +25,9 @@ pub mod disk;
 mod lock;
 mod mount_watch;
 mod procfs;
-mod reserved;
 mod run_as_owner;
 mod secret;
+mod state_file;
 mod temp_dir;
 mod token;
 mod windows_roots;
@@ -36,10 +35,12 @@ pub(crate) mod zoneinfo;
 
 use disk::FileMode;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_sys_files::*;
+
 /// Maximum size of an identity file.
 const ID_BYTES_MAX: usize = 128;
-/// Maximum size of a state file. It is large enough for a list of a million journal segments.
-const FILE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// How long to wait for another process that is editing the same file before treating its lock file
 /// as stale.
 const EDIT_LOCK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,9 +51,9 @@ pub use disk::FileMetadata as Stamp;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
 pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
-pub use reserved::{load_with_spare, save_with_spare};
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
+pub(crate) use state_file::StateFile;
 pub use temp_dir::TempDir;
 pub(crate) use token::{read_password, write_password};
 pub use token::{read_token, read_url};
@@ -78,59 +79,6 @@ pub fn read_prefix(path: &Path, max: usize) -> Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(size as usize + 1);
     file.take(limit).read_to_end(&mut bytes).context(operation)?;
     Ok(bytes)
-}
-
-/// Reads and parses a state file that only this program writes.
-///
-/// Returns `None` if the file is missing or corrupt. A corrupt file is renamed to `*.bad` and
-/// logged, with `description` naming the expected content.
-///
-/// # Errors
-///
-/// Fails if the file cannot be read. Its content may still be valid, so it is left in place.
-pub fn read_state_file<T>(
-    path: &Path,
-    max: usize,
-    description: &str,
-    parse: impl FnOnce(&[u8]) -> Option<T>,
-) -> Result<Option<T>> {
-    if stamp(path).is_none() {
-        return Ok(None);
-    }
-    let bytes = read_prefix(path, max)?;
-    let parsed = if bytes.len() <= max { parse(&bytes) } else { None };
-    if parsed.is_none() {
-        let bad_path = set_aside(path)?;
-        let path = path.display();
-        log::line(format_args!(
-            "read {path}: not {description}; the damaged file is kept as {bad_path}"
-        ));
-    }
-    Ok(parsed)
-}
-
-/// Reads a value from a JSON file. Returns `None` if the file does not exist.
-pub fn load_json<T: Field>(path: &Path) -> Result<Option<T>> {
-    if stamp(path).is_none() {
-        return Ok(None);
-    }
-    let bytes = read_bounded(path, FILE_BYTES_MAX)?;
-    let operation = || format!("read {}", path.display());
-    let value = json::parse(&bytes).context(operation)?;
-    T::read(&value).map(Some).context(operation)
-}
-
-/// Reads a value from a JSON state file. Returns `None` if the file is missing or corrupt; a
-/// corrupt file is renamed and logged, with `description` naming the expected content.
-pub fn load_state<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
-    read_state_file(path, FILE_BYTES_MAX, description, |bytes| {
-        T::read(&json::parse(bytes).ok()?).ok()
-    })
-}
-
-/// Atomically replaces a file with `value`, serialized as one line of JSON.
-pub fn save_json(path: &Path, value: &impl Field) -> Result<()> {
-    replace(path, (value.json() + "\n").as_bytes())
 }
 
 /// Formats a path for messages, expanding `.` to the current directory.
@@ -341,15 +289,6 @@ pub fn open_data_dir(dir: &Path) -> Result<DirLock> {
     Ok(lock)
 }
 
-/// Renames a corrupt file to `*.bad` so that it can be inspected later, and returns the new path.
-fn set_aside(path: &Path) -> Result<String> {
-    let mut aside = path.as_os_str().to_owned();
-    aside.push(".bad");
-    let aside = PathBuf::from(aside);
-    disk::rename(path, &aside).context(|| format!("move {} aside", path.display()))?;
-    Ok(aside.display().to_string())
-}
-
 pub fn remove_dir(path: &Path) -> Result<()> {
     fs::remove_dir_all(path).context(|| format!("remove {}", path.display()))
 }
@@ -402,31 +341,31 @@ pub fn host_name(fallback: &str) -> Name {
 /// generated even if the copy exists, because users delete `id` to give a cloned directory its own
 /// identity.
 pub fn load_or_create_identity(dir: &Path) -> Result<Identity> {
-    let path = dir.join("id");
-    let copy_path = dir.join("id.copy");
+    let [file, copy] = ["id", "id.copy"]
+        .map(|name| StateFile::new(dir.join(name), "an id").with_limit(ID_BYTES_MAX));
     let mut stored = None;
     let mut stored_copy = None;
-    if exists(&path) {
-        stored_copy = read_state_file(&copy_path, ID_BYTES_MAX, "an id", parse_identity)?;
-        stored = read_state_file(&path, ID_BYTES_MAX, "an id", parse_identity)?;
+    if exists(file.path()) {
+        stored_copy = copy.load_with(parse_identity)?;
+        stored = file.load_with(parse_identity)?;
     }
     let identity = match stored.as_ref().or(stored_copy.as_ref()) {
         Some(identity) => identity.clone(),
         None => Identity::new(random_secret()?),
     };
 
-    for (path, stored) in [(copy_path, stored_copy), (path, stored)] {
+    for (file, stored) in [(copy, stored_copy), (file, stored)] {
         if stored.is_none_or(|stored| stored.id != identity.id) {
             let hint = "the first start must write this file; free up disk space, or choose another directory with --data";
-            replace(&path, identity.line().as_bytes())
+            file.save_bytes(identity.line().as_bytes())
                 .map_err(|error| Error::new(format!("{error}; {hint}")))?;
         }
     }
     Ok(identity)
 }
 
-fn parse_identity(bytes: &[u8]) -> Option<Identity> {
-    std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()
+fn parse_identity(bytes: &[u8]) -> Result<Identity, String> {
+    String::from_utf8_lossy(bytes).trim_end().parse()
 }
 
 /// Returns a file's metadata, or `None` if it is unavailable. Comparing the results of two calls

@@ -95,7 +95,7 @@ pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
 
 fn read_id(dir: &Path) -> Option<Id> {
     let bytes = read_bounded(&dir.join("id"), ID_BYTES_MAX).ok()?;
-    parse_identity(&bytes).map(|identity| identity.id)
+    parse_identity(&bytes).ok().map(|identity| identity.id)
 }
 
 /// Re-executes this program in the current process. Returns only on failure.

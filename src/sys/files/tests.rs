@@ -62,15 +62,6 @@ fn a_damaged_id_is_restored_from_its_copy() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_stays_where_it_is() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("x");
-    fs::create_dir(&path).unwrap();
-    let read = read_state_file(&path, 5, "anything", |_| Some(()));
-    assert!(read.is_err() && path.exists());
-}
-
-#[test]
 fn replacing_a_file_leaves_no_temporary_file() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("fleet.json");

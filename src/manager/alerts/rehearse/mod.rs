@@ -76,7 +76,7 @@ struct Replay {
 ///
 /// Fails if the data directory cannot be read.
 pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Result<Rehearsal> {
-    let silences = Silences::load(data)?;
+    let silences = Silences::read(data);
     // Start the replay before the window, so that the initial states aren't reported as changes.
     let lookback = current.lookback().max(candidate.lookback());
     let start = window.from.before(lookback).max(uncompacted_since(data)?).min(window.until);

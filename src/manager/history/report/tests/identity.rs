@@ -278,7 +278,7 @@ fn daily_figures_follow_the_target_and_not_its_name() {
         core.load(&data.join("fleet.json")).unwrap();
     };
     let probes = |label| {
-        let saved = DailyStats::load(data, &core.fleet().catalogue);
+        let saved = DailyStats::read(data, &core.fleet().catalogue).unwrap();
         saved
             .days(&made::name(label), Default::default())
             .values()

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::manager::history::site_archiver;
+use crate::manager::history::archive;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
@@ -165,11 +165,35 @@ fn a_manager_without_http_saves_outages_once_its_history_is_half_full() {
         let core = Core::assemble(options, None).unwrap();
         std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
         core.load(&data.join("fleet.json")).unwrap();
-        site_archiver::save_if_needed(&core).unwrap();
+        archive::save_if_needed(&core).unwrap();
 
         let saved = std::fs::read_to_string(data.join("sites.json")).unwrap_or_default();
         assert_eq!(saved.contains(r#""line""#) && saved.contains(r#""host""#), is_saved, "{saved}");
+        assert_eq!(data.join("days.json").exists(), is_saved);
     }
+}
+
+#[test]
+fn saved_timelines_are_not_replaced_while_one_of_their_files_cannot_be_read() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(NOW.0 as i64);
+    let data = tempfile::tempdir().unwrap();
+    let data = data.path();
+    troubled_history(data, 4_096);
+    made::note(data);
+    let options = ManagerOptions { history_limit: 4_096, ..ManagerOptions::of_test(data) };
+    let core = Core::assemble(options, None).unwrap();
+    std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
+    core.load(&data.join("fleet.json")).unwrap();
+
+    std::fs::create_dir(data.join("days.json")).unwrap();
+    let error = archive::save_if_needed(&core).unwrap_err().to_string();
+    assert!(error.starts_with("read ") && !data.join("sites.json").exists(), "{error}");
+
+    std::fs::remove_dir(data.join("days.json")).unwrap();
+    std::fs::write(data.join("sites.json"), "{").unwrap();
+    archive::save_if_needed(&core).unwrap();
+    assert_eq!(std::fs::read(data.join("sites.json.bad")).unwrap(), b"{");
 }
 
 /// Returns a fleet file in which `attic` probes `web` for `group`, or one without that agent.

@@ -1,0 +1,122 @@
+//! Saves the timelines of targets (`days.json`) and sites (`sites.json`), so that they outlive the
+//! records from which they are computed.
+//!
+//! With `--http`, [`super::trends`] keeps the timelines in memory and saves an [`Archive`] every
+//! hour. Otherwise, computing them requires an expensive replay of all records. A thread of this
+//! module does that rarely, and only once the stored records have reached half of their size limit.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::daily_stats::{DailyStats, Days};
+use super::scope::Scope;
+use super::sites::SavedSites;
+use super::trends::CHANGES_MAX;
+use super::window::HistoryWindow;
+use crate::base::error::Result;
+use crate::manager::runtime::Core;
+use crate::model::maintenance::Span;
+use crate::model::stats::ResultAccumulator;
+use crate::model::stats::charts::Series;
+use crate::model::{Name, Wall};
+use crate::sys::clock;
+use crate::sys::threads::{self, STACK_BYTES};
+
+/// How long after startup to wait before the first replay of the stored records, so that agents
+/// have time to deliver their backlogs.
+const FIRST_DELAY: Duration = Duration::from_secs(60);
+const PAUSE_MIN: Duration = Duration::from_secs(3600);
+/// The minimum pause between two replays of the stored records, as a multiple of the previous
+/// replay's duration.
+const PAUSE_FACTOR: u32 = 200;
+
+/// A snapshot of the timelines, which can be written to disk without holding a lock.
+pub(super) struct Archive {
+    days: DailyStats,
+    sites: SavedSites,
+}
+
+impl Archive {
+    /// Brings `history` up to date and takes its timelines. `days` returns a target's daily probe
+    /// counts.
+    ///
+    /// # Errors
+    ///
+    /// Fails while the saved timelines can't be read, because the archive would replace them with
+    /// what little the remaining records show.
+    pub fn new<C: ResultAccumulator>(
+        core: &Core,
+        history: &mut HistoryWindow<C>,
+        days: impl Fn(&HistoryWindow<C>, &Name) -> Days,
+    ) -> Result<Archive> {
+        if history.lacks_saved {
+            set_aside_damaged(core.data())?;
+            history.read_saved()?;
+        }
+        let now = core.now();
+        history.update_timelines(now);
+        history.connections.extend(core.site_contexts(now));
+        Ok(Archive {
+            days: history.days_to_save(now, days).with_current_labels(&core.fleet().catalogue()),
+            sites: history.sites_to_save(now),
+        })
+    }
+
+    /// Writes both files, even if the first one fails.
+    pub fn save(&self, data: &Path) -> Result<()> {
+        self.days.save(data).and(self.sites.save(data))
+    }
+}
+
+/// Sets aside the files of the archive that are damaged. See
+/// [`StateFile::load`](crate::sys::files::StateFile::load).
+pub(super) fn set_aside_damaged(data: &Path) -> Result<()> {
+    let days = DailyStats::file(data).load::<DailyStats>().map(drop);
+    let sites = SavedSites::file(data).load::<SavedSites>().map(drop);
+    days.and(sites)
+}
+
+/// A result accumulator that discards all results, because timelines don't need probe statistics.
+#[derive(Default)]
+struct NoStatistics;
+
+impl ResultAccumulator for NoStatistics {
+    fn add(&mut self, _at: Wall, _now: Wall, _answered_us: Option<u64>, _is_estimate: bool) {}
+}
+
+/// Spawns the thread that saves the archive of a manager without `--http`.
+pub(crate) fn start(core: &Arc<Core>) -> Result<()> {
+    let core = Arc::clone(core);
+    threads::start("archive", STACK_BYTES, move || run(&core))?;
+    Ok(())
+}
+
+fn run(core: &Core) {
+    if let Err(error) = set_aside_damaged(core.data()) {
+        core.report_failure(error.to_string());
+    }
+    clock::sleep(FIRST_DELAY);
+    loop {
+        let started = clock::mono();
+        if let Err(error) = save_if_needed(core) {
+            core.report_failure(error.to_string());
+        }
+        clock::sleep(PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR));
+    }
+}
+
+/// Replays the stored records and saves the archive, once they reach half of their size limit.
+pub(super) fn save_if_needed(core: &Core) -> Result<()> {
+    if core.fleet_path().is_none() || !core.is_history_half_full()? {
+        return Ok(());
+    }
+    let fleet = core.fleet();
+    let now = core.now();
+    let window = Span { from: Series::Days.begins(now), until: now };
+    let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
+    let mut history: HistoryWindow<NoStatistics> =
+        HistoryWindow::read(core.data(), &fleet, scope, now, |_, _, _, _| {})?;
+    Archive::new(core, &mut history, |history, target| history.saved.days(target, Days::new()))?
+        .save(core.data())
+}
