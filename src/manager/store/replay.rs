@@ -19,7 +19,7 @@ use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, NameInterner, Wall};
 use crate::sys::files;
 use crate::sys::journal::{
-    Item, Scanner, SegmentName, last_line, list_segments, read_header, walk,
+    Item, SegmentName, first_line, last_line, list_segments, read_header, walk,
 };
 use crate::sys::threads::STACK_BYTES;
 
@@ -258,14 +258,7 @@ pub(crate) fn last_end_before(
 
 /// Returns the clock-corrected time of a segment's first record, or `None` if it can't be read.
 pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
-    let mut scanner = Scanner::open(&dir.join(&segment.name), segment.first).ok()?;
-    let record = loop {
-        match scanner.item().ok()? {
-            Item::Line(_, line) => break Record::parse(line).ok()?,
-            Item::Hole(_) => {}
-            Item::End => return None,
-        }
-    };
+    let record = Record::parse(&first_line(&dir.join(&segment.name)).ok()??).ok()?;
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))
 }
 

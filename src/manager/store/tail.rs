@@ -19,7 +19,7 @@ use crate::manager::store::run_log::{self, Runs};
 use crate::model::record::SeqSpan;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::sys::files::{self, StateFile};
-use crate::sys::journal::{Item, Scanner, SegmentName};
+use crate::sys::journal::{Scanner, SegmentName};
 
 /// Identifies one run of one agent.
 pub type RunId = (Id, Epoch);
@@ -143,7 +143,7 @@ impl Tail {
                 let was_stopped = self.read_epoch(key, &dir, segments, |span, line| {
                     lines_left -= usize::from(line.is_some());
                     flow = each(Appended { agent: &agent, id, epoch: key.1, span, line });
-                    lines_left > 0 && flow.is_continue()
+                    if lines_left == 0 { ControlFlow::Break(()) } else { flow }
                 });
                 if flow.is_break() {
                     self.turn = first + index + 1;
@@ -188,13 +188,13 @@ impl Tail {
     /// Passes the records of one epoch to `each`, continuing from where the last call left off.
     /// After a read error, the next call tries again.
     ///
-    /// Returns `true` if `each` stopped the iteration early by returning `false`.
+    /// Returns `true` if `each` stopped the iteration early.
     fn read_epoch(
         &mut self,
         key: RunId,
         dir: &Path,
         segments: &[SegmentName],
-        mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> bool,
+        mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> ControlFlow<()>,
     ) -> bool {
         let mut next = self.positions.get(&key).map_or(segments[0].first, |last| last + 1);
         let first_segment = segments.iter().rposition(|s| s.first <= next).unwrap_or(0);
@@ -209,26 +209,17 @@ impl Tail {
             let Some(mut scanner) = scanner.or_else(|| Scanner::open(&path, next).ok()) else {
                 return false;
             };
-            let mut wants_more = true;
-            let reached_end = loop {
-                match scanner.item() {
-                    Ok(Item::Line(span, line)) => wants_more = each(span, Some(line)),
-                    Ok(Item::Hole(span)) => wants_more = each(span, None),
-                    end => break end.is_ok(),
-                }
-                if !wants_more {
-                    break false;
-                }
-            };
+            let outcome = scanner.find(&mut each);
+            let reached_end = outcome == Ok(None);
             next = scanner.next;
             self.positions.insert(key, next - 1);
             // If the segment was not read to its end, record its size as 0. The next call then
             // continues reading it, even if it hasn't grown.
             let seen_bytes = if reached_end { bytes } else { 0 };
-            let scanner = (reached_end || !wants_more).then_some(scanner);
+            let scanner = outcome.is_ok().then_some(scanner);
             self.open.insert(key, OpenSegment { path, scanner, seen_bytes });
             if !reached_end {
-                return !wants_more;
+                return outcome.is_ok();
             }
         }
         false

@@ -19,7 +19,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use super::index::{InFlight, Segment};
-use super::segment::{Item, Scanner, SegmentHeader, gap_line};
+use super::segment::{Scanner, SegmentHeader, gap_line};
 use crate::base::error::{Context, Result};
 use crate::model::record::{
     self, Body, GapReason, Record, SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX,
@@ -76,18 +76,15 @@ fn summarised(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Result
     let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
     let mut compactor =
         Compactor::new(&SegmentHeader { thinned: true, ..segment.base }, in_flight, singles);
-    loop {
-        match scanner.item()? {
-            Item::Line(span, line) => compactor.add_line(span, line),
-            Item::Hole(span) => {
-                // Replace the lost records with a gap record. Its timestamp is 0, because their
-                // times are unknown.
-                let gap = gap_line(span, Wall(0), GapReason::Damaged);
-                compactor.add_line(span, gap.trim_end().as_bytes());
-            }
-            Item::End => break,
+    scanner.for_each(|span, line| match line {
+        Some(line) => compactor.add_line(span, line),
+        None => {
+            // Replace the lost records with a gap record. Its timestamp is 0, because their times
+            // are unknown.
+            let gap = gap_line(span, Wall(0), GapReason::Damaged);
+            compactor.add_line(span, gap.trim_end().as_bytes());
         }
-    }
+    })?;
     compactor.flush();
     Ok(compactor.out)
 }

@@ -456,13 +456,9 @@ fn read_segment(
 /// records count as dropped.
 fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Totals)> {
     let mut totals = base.totals;
-    loop {
-        match scanner.item()? {
-            Item::Line(span, line) => totals.add(span, gap_of(span, line)),
-            Item::Hole(span) => totals.add(span, Some(GapReason::Damaged)),
-            Item::End => break,
-        }
-    }
+    scanner.for_each(|span, line| {
+        totals.add(span, line.map_or(Some(GapReason::Damaged), |line| gap_of(span, line)));
+    })?;
     Ok((scanner.next - 1, totals))
 }
 

@@ -19,6 +19,7 @@ pub use follow::Follower;
 pub use index::{
     Depth, EpochIndex, InFlight, Index, Segment, SegmentName, SyncTrust, gap_of, list_segments,
 };
+pub(crate) use segment::first_line;
 pub use segment::{Item, Scanner, SegmentHeader, Totals, gap_line, last_line, read_header};
 pub use walk::{DamagedLines, Walked, walk};
 

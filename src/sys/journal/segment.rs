@@ -1,6 +1,7 @@
 //! Segment files: their names, their header line and a scanner for their records.
 
 use std::io::{ErrorKind, Seek, SeekFrom};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::base::error::{Context, Error, Result};
@@ -127,18 +128,25 @@ pub fn read_header(path: &Path) -> Result<SegmentHeader> {
     scanner.base().ok_or_else(|| Error::new(format!("read {}: first line damaged", path.display())))
 }
 
+/// Returns the first intact record line of the segment at `path`.
+pub(crate) fn first_line(path: &Path) -> Result<Option<Vec<u8>>> {
+    Scanner::open(path, 0)?.find(|_, line| match line {
+        Some(line) => ControlFlow::Break(line.to_vec()),
+        None => ControlFlow::Continue(()),
+    })
+}
+
 /// Returns the last intact record line of the segment at `path`.
 pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
     let mut scanner = Scanner::open(path, 0)?;
     scanner.skip_to_last(LINE_BYTES_MAX as u64).context(|| format!("read {}", path.display()))?;
     let mut last = None;
-    loop {
-        match scanner.item()? {
-            Item::Line(_, line) => last = Some(line.to_vec()),
-            Item::Hole(_) => {}
-            Item::End => return Ok(last),
+    scanner.for_each(|_, line| {
+        if let Some(line) = line {
+            last = Some(line.to_vec());
         }
-    }
+    })?;
+    Ok(last)
 }
 
 /// Serializes a gap record that covers `span`, including the trailing newline.
@@ -226,6 +234,33 @@ impl Scanner {
         }
         self.next = span.seq + 1;
         Ok(Item::Line(span, self.reader.line()))
+    }
+
+    /// Calls `each` with every remaining record line and its sequence numbers, until it returns
+    /// `Break`. Missing records are passed without a line. Returns `None` at the end of the file.
+    pub(crate) fn find<T>(
+        &mut self,
+        mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> ControlFlow<T>,
+    ) -> Result<Option<T>> {
+        loop {
+            let (span, line) = match self.item()? {
+                Item::Line(span, line) => (span, Some(line)),
+                Item::Hole(span) => (span, None),
+                Item::End => return Ok(None),
+            };
+            if let ControlFlow::Break(found) = each(span, line) {
+                return Ok(Some(found));
+            }
+        }
+    }
+
+    /// Like [`Scanner::find`], but always reads to the end of the file.
+    pub(super) fn for_each(&mut self, mut each: impl FnMut(SeqSpan, Option<&[u8]>)) -> Result<()> {
+        let outcome = self.find(|span, line| {
+            each(span, line);
+            ControlFlow::<()>::Continue(())
+        });
+        outcome.map(drop)
     }
 
     /// Pushes back the line that was just returned, so that the next call returns it again.

@@ -62,16 +62,15 @@ pub fn walk(
             opened => opened?,
         };
         scanner.reader = scanner.reader.with_large_buffer();
-        loop {
-            match scanner.item()? {
-                Item::End => break,
-                Item::Hole(span) => each(Item::Hole(span)),
-                Item::Line(span, line) => {
-                    each(Item::Line(SeqSpan { first: span.first.max(walked.next), ..span }, line));
+        scanner.for_each(|span, line| {
+            each(match line {
+                Some(line) => {
+                    Item::Line(SeqSpan { first: span.first.max(walked.next), ..span }, line)
                 }
-            }
-            walked.next = scanner.next;
-        }
+                None => Item::Hole(span),
+            });
+            walked.next = span.seq + 1;
+        })?;
         walked.repeated += scanner.repeated.saturating_sub(overlap);
         if scanner.damaged > 0 {
             walked.damage.push(DamagedLines { path, lines: scanner.damaged });
