@@ -1,7 +1,7 @@
 //! Saves the timelines of targets (`days.json`) and sites (`sites.json`), so that they outlive the
 //! records from which they are computed.
 //!
-//! With `--http`, [`super::trends`] keeps the timelines in memory and saves an [`Archive`] every
+//! With `--http`, `trends` keeps the timelines in memory and saves an [`Archive`] every
 //! hour. Otherwise, computing them requires an expensive replay of all records. A thread of this
 //! module does that rarely, and only once the stored records have reached half of their size limit.
 
@@ -12,7 +12,6 @@ use std::time::Duration;
 use super::daily_stats::{DailyStats, Days};
 use super::scope::Scope;
 use super::sites::SavedSites;
-use super::trends::CHANGES_MAX;
 use super::window::HistoryWindow;
 use crate::base::error::Result;
 use crate::manager::runtime::Core;
@@ -23,6 +22,9 @@ use crate::model::{Name, Wall};
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
 
+/// The maximum number of state changes kept per agent and target. Without a limit, an agent could
+/// exhaust memory.
+pub(super) const CHANGES_MAX: usize = 1_000;
 /// How long after startup to wait before the first replay of the stored records, so that agents
 /// have time to deliver their backlogs.
 const FIRST_DELAY: Duration = Duration::from_secs(60);

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::archive::{self, Archive};
+use super::archive::{self, Archive, CHANGES_MAX};
 use super::daily_stats::{Days, day_span};
 use super::scope::Scope;
 use super::uptime::Uptime;
@@ -43,9 +43,6 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 const RECORDS_PER_EPOCH: usize = 2_000;
 /// The maximum number of records read from all histories in one poll.
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
-/// The maximum number of state changes kept per agent and target. Without a limit, an agent could
-/// exhaust memory.
-pub(super) const CHANGES_MAX: usize = 1_000;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The windows for which uptime is shown, as a label and a length in days.
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
