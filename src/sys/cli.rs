@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::base::error::{Error, tidy_os_message};
-use crate::base::text;
+use crate::base::text::{self, redact::redact_input};
 use crate::sys::log;
 
 /// Maximum width of the help text, in columns.
@@ -193,7 +193,8 @@ impl Args {
 
 /// Formats the error for an invalid option value.
 pub fn invalid_value_error(name: &str, expected: &str, found: &str) -> String {
-    format!("{name}: {expected}, found \"{}\"", text::truncate(found, FOUND_LEN_MAX))
+    let found = redact_input(found);
+    format!("{name}: {expected}, found \"{}\"", text::truncate(&found, FOUND_LEN_MAX))
 }
 
 /// Parses `args`, which must not include the program name.
@@ -212,7 +213,7 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Ear
             parsed.free.push(arg);
             if parsed.free.len() > program.free_max {
                 let last = parsed.free.last().map_or("", String::as_str);
-                let shown = text::redact::redact_input(last);
+                let shown = redact_input(last);
                 return Err(format!("unexpected argument \"{shown}\"").into());
             }
             continue;
@@ -230,8 +231,9 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Ear
 }
 
 fn into_utf8(arg: OsString) -> Result<String, String> {
-    arg.into_string()
-        .map_err(|raw| format!("argument \"{}\" is not valid UTF-8", raw.to_string_lossy()))
+    arg.into_string().map_err(|raw| {
+        format!("argument \"{}\" is not valid UTF-8", redact_input(&raw.to_string_lossy()))
+    })
 }
 
 /// Parses one option and adds it to `parsed`, taking its value from after `=` or from the next
@@ -275,7 +277,7 @@ fn next_value(opt: &Opt, rest: &mut impl Iterator<Item = String>) -> Result<Stri
 fn unknown_option_error(program: &Program, name: &str) -> String {
     match text::closest_match(name, program.options().map(|opt| opt.name)) {
         Some(option) => format!("unknown option {name}: did you mean {option}?"),
-        None => format!("unknown option {name}"),
+        None => format!("unknown option {}", redact_input(name)),
     }
 }
 

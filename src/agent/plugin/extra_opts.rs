@@ -7,6 +7,7 @@ use std::path::Path;
 
 use super::getopt::Word;
 use crate::base::text::encoding;
+use crate::base::text::redact::redact_input;
 use crate::sys::files;
 
 const NAME: &[u8] = b"--extra-opts";
@@ -78,8 +79,9 @@ fn options(text: &str, section: &str) -> Result<Vec<Word>, String> {
         if let Some(name) = line.strip_prefix('[') {
             is_wanted = name.split(']').next().is_some_and(|name| name.trim() == section);
         } else if is_wanted && !line.is_empty() && !line.starts_with([';', '#']) {
-            let (name, value) =
-                line.split_once('=').ok_or_else(|| format!("no = in \"{line}\""))?;
+            let (name, value) = line
+                .split_once('=')
+                .ok_or_else(|| format!("no = in \"{}\"", redact_input(line)))?;
             let name = name.trim_end();
             let value = value.trim_start();
             let dashes = if name.len() == 1 { "-" } else { "--" };

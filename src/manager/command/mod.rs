@@ -124,5 +124,5 @@ fn unknown_command(name: &str) -> EarlyExit {
         Some(similar) => format!(": did you mean {similar}?"),
         None => format!("; the commands are {}", names.join(", ")),
     };
-    EarlyExit::Usage(format!("unknown command {name}{hint}"))
+    EarlyExit::Usage(format!("unknown command {}{hint}", text::redact::redact_input(name)))
 }

@@ -258,6 +258,7 @@ pub fn unknown_name_message<'a>(
     name: &str,
     known: impl Iterator<Item = &'a str>,
 ) -> String {
+    let name = text::redact::redact_input(name);
     match text::closest_match(&name.replace('*', ""), known) {
         Some(similar) => format!("no {kind} is named {name}: did you mean {similar}?"),
         None => format!("no {kind} is named {name}"),

@@ -10,7 +10,7 @@ use super::http::{self, HTTP_KEYS, check_server_name};
 use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, to_compact_json, to_json_line, to_redacted_json_line};
 use crate::base::json::{Kind, quote};
-use crate::base::secret::{Environment, RequestPart, Secrecy};
+use crate::base::secret::{Environment, HIDDEN, RequestPart, Secrecy, redactor_for};
 use crate::base::text::closest_match;
 use crate::base::units::{Family, Host, HostPort, is_host};
 use crate::model::http::HttpCheck;
@@ -236,15 +236,32 @@ impl FleetScript {
         }
     }
 
-    /// Like [`FleetScript::json`], but for display: a preset's secrets are redacted.
+    /// Like [`FleetScript::json`], but for display: secrets are redacted.
     fn redacted_json(&self) -> String {
         match self {
-            FleetScript::Preset(preset) if **preset != Preset::new(preset.name) => {
-                to_redacted_json_line(&**preset)
+            FleetScript::Preset(preset) if **preset == Preset::new(preset.name) => self.json(),
+            FleetScript::Preset(preset) => {
+                let path = preset.path.as_deref().map(hide_query_values);
+                to_redacted_json_line(&Preset { path, ..Preset::clone(preset) })
             }
-            _ => self.json(),
+            FleetScript::Steps(steps) => to_compact_json(steps.iter().map(|step| {
+                let redact =
+                    |sent: &[u8]| redactor_for([RequestPart::Send(sent)]).redact_bytes(sent);
+                RawStep { send: step.send.as_deref().map(redact), ..step.clone() }
+            })),
         }
     }
+}
+
+/// Replaces the values in the query of `path`, except those that refer to the environment.
+fn hide_query_values(path: &str) -> String {
+    let Some((path, query)) = path.split_once('?') else { return path.to_string() };
+    let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
+        Some((_, value)) if value.starts_with("${env:") && value.ends_with('}') => parameter.into(),
+        Some((name, value)) if !matches!(value, "" | "=") => format!("{name}={HIDDEN}"),
+        _ => HIDDEN.to_string(),
+    });
+    format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
 }
 
 /// The object form of a preset, which is used when the preset has parameters.
@@ -325,7 +342,7 @@ pub struct RawStep {
 impl Entry for RawStep {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("the text to send; no line ending is added");
-        keys.key("send", &mut self.send, read_text, |bytes| quote(&escape(bytes)));
+        keys.key("send", &mut self.send, read_sent, |bytes| quote(&escape(bytes)));
         keys.describe("one of these texts must arrive after the last `send`");
         visit_patterns(keys, "expect", &mut self.expect);
         keys.describe("like `expect`, but the reply must start with the text");
@@ -403,6 +420,12 @@ fn check_optional_host(name: &str) -> Result<String, String> {
     Ok(name.to_string())
 }
 
+/// Reads the text of a `send` step. Errors don't quote it, because it may contain a password.
+fn read_sent(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
+    let text = cx.value.str().ok_or_else(|| "expected text in quotes".to_string());
+    text.and_then(|text| parse_text(&text)).map_err(|expected| cx.problem(expected)).ok()
+}
+
 fn read_text(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
     cx.string("text in quotes", parse_text)
 }
@@ -472,4 +495,28 @@ pub fn check_port(
 /// Serializes a script as a JSON list of steps, which parses back to an equal script.
 pub fn script_json(script: &Script) -> String {
     to_compact_json(script.steps.iter().map(RawStep::from_step))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::model::config::{KeyRule, parse_fleet, settings};
+
+    #[test]
+    fn queries_and_sent_text_are_hidden_in_settings_and_errors() {
+        for (script, expected) in [
+            (r#"{"preset": "http", "path": "/a?id=k3y7&k3y7"}"#, "/a?id=***&***"),
+            (r#"[{"send": "AUTH k3y7\r\n"}]"#, r"AUTH ***\r\n"),
+            (r#"[{"send": "AUTH k3y7\\q"}]"#, "after a backslash"),
+            (r#"{"preset": "http", "path": "a?id=k3y7"}"#, "a?…"),
+        ] {
+            let text = format!(
+                r#"{{"targets": [{{"name": "t", "address": "h:1", "script": {script}}}]}}"#
+            );
+            let shown = match parse_fleet(text.as_bytes(), KeyRule::Waived) {
+                Ok(fleet) => settings(&fleet.targets[0]).concat().concat(),
+                Err(problems) => problems[0].to_string(),
+            };
+            assert!(shown.contains(expected) && !shown.contains("k3y7"), "{shown}");
+        }
+    }
 }
