@@ -9,6 +9,8 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use crate::base::json::text_fields;
+
 /// A network such as `10.0.0.0/8` or `2001:db8::/32`.
 ///
 /// An address without a prefix length matches only itself. Host bits are ignored.
@@ -19,7 +21,13 @@ pub struct Cidr {
     len: u8,
 }
 
+text_fields!(Cidr);
+
 impl Cidr {
+    pub(crate) fn is_ipv6(&self) -> bool {
+        self.network.is_ipv6()
+    }
+
     pub fn contains(&self, ip: IpAddr) -> bool {
         masked(ip.to_canonical(), self.len) == self.network
     }

@@ -2,7 +2,9 @@
 //!
 //! Key files are only named here, not read.
 
-use crate::base::units::HostPort;
+use std::time::Duration;
+
+use crate::base::units::{Cidr, HostPort};
 use crate::model::Name;
 use crate::model::config::NAMES_MAX;
 use crate::model::config::parse_context::ParseContext;
@@ -10,6 +12,13 @@ use crate::model::config::schema::{Entry, Keys};
 
 /// The name of the agent that is built into the manager.
 pub const BUILT_IN: &str = "local";
+/// The packet loss, in percent, at which a line is degraded unless `line_loss` is set.
+const LINE_LOSS_DEFAULT: u32 = 10;
+const OUTAGE_AFTER_MAX: Duration = Duration::from_secs(7 * 86_400);
+/// Maximum number of networks in `main_line`. A large provider assigns addresses from dozens.
+const MAIN_LINE_MAX: usize = 256;
+/// Maximum length of `note` in characters, which leaves room for it in an alert.
+const NOTE_LEN_MAX: usize = 500;
 
 /// How the connection between the manager and an agent is established.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -39,6 +48,28 @@ pub struct FleetAgent {
     /// fleet file. An implicitly added agent by default handles only the targets that must not be
     /// sent to all agents: heartbeats and targets with credentials.
     pub(crate) is_implied: bool,
+    /// The shortest outage of the site that is announced.
+    pub(crate) outage_after: Option<Duration>,
+    pub(crate) line: LineRules,
+    /// What the operator needs in an outage, such as the provider's phone number.
+    pub(crate) note: Option<String>,
+}
+
+/// The settings by which a site's line is evaluated.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct LineRules {
+    /// The `line_loss` key, as written.
+    pub loss: Option<u32>,
+    /// The networks of the main line. If there are none, no line counts as the backup.
+    pub main_line: Vec<Cidr>,
+}
+
+impl LineRules {
+    /// Returns the percentage of lost packets at which the line is degraded, or `None` if it never
+    /// is.
+    pub fn degraded_percent(&self) -> Option<u32> {
+        Some(self.loss.unwrap_or(LINE_LOSS_DEFAULT)).filter(|percent| *percent > 0)
+    }
 }
 
 /// Whether an agent on a non-loopback address must have a key.
@@ -108,18 +139,68 @@ impl Entry for FleetAgent {
         keys.path("key_file", &mut self.key_file);
         keys.describe("targets that should always respond; while all are down, the agent's uplink is considered down");
         keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
+        keys.describe("the shortest outage of the site that is announced");
+        keys.duration("outage_after", &mut self.outage_after, Duration::ZERO..=OUTAGE_AFTER_MAX);
+        keys.describe("the percentage of lost packets at which the line is degraded; by default 10, and 0 means never");
+        keys.number("line_loss", &mut self.line.loss, 0..=100);
+        keys.describe("the networks of the main line; outside them, the site is on its backup line");
+        let networks = &mut self.line.main_line;
+        keys.string_list("main_line", networks, MAIN_LINE_MAX, "a network in quotes");
+        keys.describe("shown with the site and in its alerts: provider, circuit, phone number");
+        keys.validated_string("note", &mut self.note, "text in quotes", check_note);
         keys.comment(&mut self.comment);
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         // Skip validation for the built-in agent, which has no connection settings. It appears in
-        // the fleet file only to configure its `anchors` (the targets that test its uplink).
+        // the fleet file only for its other settings, such as `anchors`.
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }
         let dials_in = object.value.get("dials_in").and_then(|value| value.bool()) == Some(true);
         if object.value.get("address").is_some() == dials_in {
             object.problem("an agent needs either an \"address\" or \"dials_in\": true");
+        }
+    }
+}
+
+fn check_note(text: &str) -> Result<String, String> {
+    if text.chars().count() > NOTE_LEN_MAX {
+        return Err(format!("expected at most {NOTE_LEN_MAX} characters"));
+    }
+    Ok(text.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    fn fleet_with(keys: &str) -> String {
+        format!(r#"{{"agents":[{{"name":"local",{keys}}}],"targets":[]}}"#)
+    }
+
+    #[test]
+    fn the_keys_of_a_line_survive_a_rewrite() {
+        let keys = r#""outage_after":"2m","line_loss":0,"main_line":["203.0.113.0/24"],"note":"x""#;
+        let fleet = parse_fleet(fleet_with(keys).as_bytes(), KeyRule::Waived).unwrap();
+        let agent = &fleet.agents[0];
+        assert_eq!(agent.outage_after.map(|after| after.as_secs()), Some(120));
+        assert_eq!(agent.line.degraded_percent(), None);
+        assert!(agent.line.main_line[0].contains("203.0.113.9".parse().unwrap()));
+        assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
+    }
+
+    #[test]
+    fn invalid_keys_of_a_line_are_refused() {
+        let long_note = format!(r#""note":"{}""#, "x".repeat(501));
+        for (keys, expected) in [
+            (r#""outage_after":120"#, "a duration"),
+            (r#""line_loss":101"#, "100"),
+            (r#""main_line":["telekom"]"#, "a network such as"),
+            (&long_note, "at most 500 characters"),
+        ] {
+            let problems = parse_fleet(fleet_with(keys).as_bytes(), KeyRule::Waived).unwrap_err();
+            assert!(problems[0].text.contains(expected), "{keys}: {problems:?}");
         }
     }
 }

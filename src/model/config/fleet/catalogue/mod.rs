@@ -25,11 +25,11 @@ mod windows;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::{Fleet, Selection, Settings};
+use super::{Fleet, LineRules, Selection, Settings};
 use crate::base::text::replace_words;
 use crate::model::maintenance::{Pattern, Span, any_matches};
 use crate::model::stats::Spans;
-use crate::model::{ByName, Name, Wall};
+use crate::model::{ByName, Name, Versioned, Wall};
 use entry::{Entry, Membership};
 use target::Version;
 use windows::ListedWindow;
@@ -264,6 +264,19 @@ impl Catalogue {
             }
         }
         all
+    }
+
+    /// Returns the rules that have applied to an agent's line over time.
+    pub(crate) fn line_rules(&self, agent: &Name) -> Versioned<LineRules> {
+        let mut earlier = Vec::new();
+        let mut current = LineRules::default();
+        for (span, member) in self.presence(agent) {
+            if member.line != current {
+                let replaced = std::mem::replace(&mut current, member.line.clone());
+                earlier.push((span.from, Arc::new(replaced)));
+            }
+        }
+        Versioned::new(current, earlier)
     }
 
     fn labels<'c>(&'c self, ids: &[TargetId]) -> impl Iterator<Item = &'c Name> {
