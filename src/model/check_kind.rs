@@ -38,6 +38,14 @@ impl CheckKind {
         }
     }
 
+    /// Returns whether the check can fail with the site's line even if its server is in the LAN.
+    pub(crate) fn needs_line(&self) -> bool {
+        match self {
+            Self::Dns(_) => true,
+            Self::Tcp | Self::Ping | Self::Http(_) | Self::Heartbeat(_) => false,
+        }
+    }
+
     /// Returns whether every probe opens a TCP connection to the target's address.
     ///
     /// Such probes are subject to firewalls' connection rate limits, and their connect time reveals

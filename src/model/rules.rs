@@ -38,6 +38,9 @@ pub struct Rules {
     /// `None` means [`CERT_DAYS_DEFAULT`], or fewer days for a short-lived certificate.
     pub cert_days: Option<u32>,
     pub interval: Duration,
+    /// Whether the target's failures are excused while the agent's line is down. If `None`, that
+    /// depends on its address.
+    pub(crate) needs_line: Option<bool>,
 }
 
 impl Default for Rules {
@@ -51,6 +54,7 @@ impl Default for Rules {
             down_when: DownWhen::default(),
             cert_days: None,
             interval: INTERVAL_DEFAULT,
+            needs_line: None,
         }
     }
 }

@@ -10,9 +10,11 @@
 //! whose timeline changes marks its dependents dirty. Dirty targets are processed in dependency
 //! order, so each is evaluated at most once per update.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
+use super::behind_line::{Candidate, NetworkFaults, excuse};
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::quorum::target_state;
@@ -34,6 +36,12 @@ pub struct FleetTimelines {
     suppressed: Vec<Option<Box<Timeline>>>,
     /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,
+    /// For each agent, the faults that it measured in its network while it had no anchors.
+    faults: Vec<NetworkFaults>,
+    /// The address that the host name of a failed row last resolved to.
+    resolved: BTreeMap<RowNo, IpAddr>,
+    /// The rows whose ongoing outage is excused because they are behind the line.
+    excused: BTreeSet<RowNo>,
     targets: Vec<Timeline>,
     /// The agents whose uplink needs to be re-evaluated.
     dirty_uplinks: BTreeSet<AgentNo>,
@@ -50,6 +58,7 @@ impl FleetTimelines {
             measured: vec![Timeline::default(); layout.agents.len()],
             suppressed: vec![None; layout.agents.len()],
             uplinks: vec![Vec::new(); layout.anchors.len()],
+            faults: vec![NetworkFaults::default(); layout.anchors.len()],
             targets: vec![Timeline::default(); layout.targets.len()],
             ..FleetTimelines::default()
         }
@@ -65,6 +74,55 @@ impl FleetTimelines {
         if layout.anchors_over_time[agent].iter().any(|(_, anchors)| anchors.contains(&row)) {
             self.dirty_uplinks.insert(agent);
         }
+    }
+
+    /// Records the address that a row's host name resolves to. Call this after
+    /// [`FleetTimelines::set_row`].
+    pub(crate) fn set_resolved(&mut self, row: RowNo, address: Option<IpAddr>) {
+        match address.filter(|_| self.measured[row].has_failed()) {
+            Some(address) => self.resolved.insert(row, address),
+            None => self.resolved.remove(&row),
+        };
+    }
+
+    /// Replaces the faults that an agent has measured in its network. Those from a time in which it
+    /// had anchors are ignored.
+    pub(crate) fn set_faults(
+        &mut self,
+        layout: &FleetLayout,
+        agent: AgentNo,
+        mut faults: NetworkFaults,
+    ) {
+        let eras = &layout.anchors_over_time[agent];
+        let is_anchored = |span: Span| eras.iter().any(|(era, _)| era.contains(span.from));
+        faults.cuts.retain(|cut| !is_anchored(cut.span));
+        faults.lan.retain(|fault| !is_anchored(fault.span));
+        if faults != self.faults[agent] {
+            self.faults[agent] = faults;
+            self.mark_failed_rows(layout, agent);
+        }
+    }
+
+    /// Returns whether a row is failing, but excused until it has had time to return after the line.
+    pub(crate) fn is_excused(&self, row: RowNo) -> bool {
+        self.excused.contains(&row)
+    }
+
+    /// Returns whether a failure of `row` at the time `at` would be excused if the line turned out
+    /// to be down. `agent` is the agent's own address.
+    pub(crate) fn needs_line(
+        &self,
+        layout: &FleetLayout,
+        row: RowNo,
+        agent: Option<IpAddr>,
+        at: Wall,
+    ) -> bool {
+        self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(agent, at)
+    }
+
+    fn candidate<'l>(&self, target: &'l TargetLayout, row: RowNo) -> Candidate<'l> {
+        let resolved = self.resolved.get(&row).copied();
+        Candidate { rules: &target.rules, literal: &target.literal, resolved }
     }
 
     /// Returns one agent's timeline for a target, with failures masked during uplink or dependency
@@ -121,6 +179,11 @@ impl FleetTimelines {
             return;
         }
         self.uplinks[agent] = outages;
+        self.mark_failed_rows(layout, agent);
+    }
+
+    /// Queues every target that `agent` has seen down for re-evaluation.
+    fn mark_failed_rows(&mut self, layout: &FleetLayout, agent: AgentNo) {
         for row in RowNo::all(&layout.agents) {
             if layout.agents[row] == agent && self.measured[row].has_failed() {
                 self.dirty_ranks.insert(layout.targets[layout.target_of(row)].rank);
@@ -191,14 +254,21 @@ impl FleetTimelines {
         now: Wall,
     ) -> Option<Wall> {
         self.suppressed[row] = None;
+        self.excused.remove(&row);
         if !self.measured[row].has_failed() {
             return None;
         }
+        let mut recheck_at = self.excuse_behind_line(row, target, agent, now);
+
+        // The agent's own excuses don't apply to a target that doesn't need the line, so the outages
+        // of the LAN must be applied here.
+        let mut lan_faults = self.faults[agent].lan.clone();
+        lan_faults.retain(|fault| target.rules.at(fault.span.from).needs_line == Some(false));
+        let lan = (&lan_faults, State::Unknown);
 
         let uplink = target.uses_network.then_some((&self.uplinks[agent], State::Unknown));
         let parents = parents.iter().map(|outages| (outages, State::Unreachable));
-        let mut recheck_at = None;
-        for (causes, replacement) in uplink.into_iter().chain(parents) {
+        for (causes, replacement) in uplink.into_iter().chain([lan]).chain(parents) {
             if causes.is_empty() {
                 continue;
             }
@@ -209,6 +279,28 @@ impl FleetTimelines {
             self.suppressed[row] = Some(timeline.into());
         }
         recheck_at
+    }
+
+    /// Masks the outages of `row` that its agent's line explains. Returns the time, if any, at which
+    /// the ongoing outage will count after all.
+    fn excuse_behind_line(
+        &mut self,
+        row: RowNo,
+        target: &TargetLayout,
+        agent: AgentNo,
+        now: Wall,
+    ) -> Option<Wall> {
+        let cuts = &self.faults[agent].cuts;
+        if cuts.is_empty() || !target.uses_network {
+            return None;
+        }
+        let measured = &self.measured[row];
+        let excused = excuse(measured, &self.candidate(target, row), cuts, now)?;
+        let timeline = Timeline { changes: excused.changes.into(), ..measured.clone() };
+        self.suppressed[row] = Some(timeline.into());
+        let until = excused.until?;
+        self.excused.insert(row);
+        (until < Span::ALL.until).then_some(until)
     }
 }
 

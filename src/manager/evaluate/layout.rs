@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::iter::Map;
+use std::net::IpAddr;
 use std::ops::{Index, IndexMut, Range};
 
 use super::record_router::host_id;
@@ -80,6 +81,8 @@ pub struct TargetLayout {
     /// Whether an uplink outage suppresses the target's failures.
     pub(crate) uses_network: bool,
     pub rules: Versioned<Rules>,
+    /// The target's IP address over time, which is `None` while it has a host name.
+    pub(crate) literal: Versioned<Option<IpAddr>>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
     /// The targets that depend on this one, or did so in the past.
@@ -132,6 +135,7 @@ impl FleetLayout {
                 host: host_id(target, at),
                 uses_network: target.used_network_at(at),
                 rules: Versioned::clone(&target.rules),
+                literal: target.literal_addresses(),
                 ..Default::default()
             });
         }

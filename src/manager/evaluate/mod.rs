@@ -5,13 +5,15 @@
 //!
 //! 1. [`record_router`] distributes an agent's records to its rows.
 //! 2. [`row`] builds each row's [`timeline`], using [`health`] to debounce single results.
-//! 3. [`suppression`] masks the failures that a failed uplink or dependency explains.
+//! 3. [`suppression`] masks the failures that a failed uplink or dependency explains, and
+//!    `behind_line` those of private targets that failed with the line.
 //! 4. [`quorum`] combines the rows of a target into the target's state.
 //!
 //! [`fleet_timelines`] runs the last two stages for a whole fleet, in the dependency order that
 //! [`layout`] computes. `site` builds the timeline of each agent's uplink, LAN and host. Nothing
 //! here does I/O or reads the clock.
 
+pub(crate) mod behind_line;
 pub(crate) mod blindness;
 pub mod certificate;
 pub mod fleet_timelines;

@@ -1,19 +1,22 @@
 //! Replays one agent's history to compute, for each target, the timeline, the causes of outages,
 //! the latest certificate and probe statistics.
 
+use std::net::IpAddr;
 use std::path::Path;
 
+use super::line_stats::LineStats;
 use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::record_router::RecordRouter;
+use crate::manager::evaluate::record_router::{RecordRouter, without_excuse};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
-use crate::manager::evaluate::site::SiteRecords;
+use crate::manager::evaluate::site::{DatedTrace, SiteRecords};
 use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::model::config::{CatalogueTarget, Matcher, Selection};
+use crate::model::line::LineEvidence;
 use crate::model::maintenance::Span;
-use crate::model::record::Record;
+use crate::model::record::{Body, Record};
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
@@ -43,6 +46,10 @@ pub struct HistoricalRow<C> {
     /// The failures that caused outages, with their times. For each outage, this holds the first
     /// failure of each kind, starting with the one that began the outage.
     pub causes: Vec<(Wall, Failure)>,
+    /// The traces that were made because the target stopped responding.
+    pub(super) traces: Vec<DatedTrace>,
+    /// The address that the target's host name resolved to when it last failed.
+    pub(super) resolved: Option<IpAddr>,
     /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
     /// The probe statistics for each group that the target was in.
@@ -56,6 +63,9 @@ pub struct AgentReplay<C> {
 
     pub rows: ByName<Box<HistoricalRow<C>>>,
     pub(super) site: SiteRecords,
+    /// Whether a record may have changed the outages of the LAN or the line.
+    pub(super) has_new_faults: bool,
+    pub(super) line: LineStats,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
@@ -64,7 +74,14 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         let mut records = RecordRouter::default();
         records.set_anchors(&scope.catalogue, agent);
         let matcher = HistoryMatcher::new(dir, agent, &scope.catalogue);
-        AgentReplay { matcher, records, rows: ByName::default(), site: SiteRecords::default() }
+        AgentReplay {
+            matcher,
+            records,
+            rows: ByName::default(),
+            site: SiteRecords::default(),
+            has_new_faults: false,
+            line: LineStats::default(),
+        }
     }
 
     /// Processes the agent's next stored record.
@@ -88,6 +105,10 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         self.site.apply(epoch, record, recorded_at);
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);
+        self.has_new_faults |= matches!(record.body, Body::Path { .. } | Body::Clock { .. });
+        if let Body::Line { evidence, .. } = &record.body {
+            self.apply_line_evidence(scope, evidence, recorded_at, now);
+        }
         let matcher = &self.matcher;
         let has_restarted = self.records.route(
             record,
@@ -99,6 +120,20 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         if has_restarted {
             for row in self.rows.values_mut() {
                 row.timeline.mark_stale_if_overdue(recorded_at);
+            }
+        }
+    }
+
+    fn apply_line_evidence(&mut self, scope: &Scope, evidence: &LineEvidence, at: Wall, now: Wall) {
+        match evidence {
+            LineEvidence::Quality(quality) => self.line.add(quality, at, scope.window, now),
+            LineEvidence::Addresses(_) => self.has_new_faults = true,
+            LineEvidence::Trace(trace) => {
+                let target = trace.target.as_ref().and_then(|name| self.matcher.target(name, at));
+                if let Some(row) = target.and_then(|target| self.rows.get_mut(&target.label)) {
+                    row.traces.push(DatedTrace { at, hops: trace.hops.clone() });
+                    keep_latest(&mut row.traces, scope.changes_max / CHANGES_PER_CAUSE);
+                }
             }
         }
     }
@@ -156,6 +191,7 @@ fn row_updater<'w, C: ResultAccumulator>(
                 rows.entry(catalogue_target.label.clone()).or_insert(Box::new(row))
             }
         };
+        let record = without_excuse(record, sample, &row.timeline.rules, at);
         row.timeline.apply_record(at, record);
         row.track_claims(at, record, is_migrated);
         keep_latest(&mut row.claimed, scope.changes_max);
@@ -182,6 +218,7 @@ fn row_updater<'w, C: ResultAccumulator>(
         }
         if let Some(failure) = &sample.failure {
             row.record_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
+            row.resolved = sample.addr.as_ref().map(|addr| addr.ip()).or(row.resolved);
         }
         if let Some(tls) = &sample.tls {
             // Ignore certificates that were seen after the end of the period, so that renewing a

@@ -7,6 +7,7 @@
 mod agent_rows;
 pub(crate) mod archive;
 mod daily_stats;
+mod line_stats;
 pub(crate) mod pruning;
 pub mod report;
 pub mod scope;

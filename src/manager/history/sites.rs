@@ -11,16 +11,21 @@ use super::uptime::Uptime;
 use crate::base::error::Result;
 use crate::base::json::{Object, object_fields};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::site::{ONGOING, SiteOutage, SiteTimeline};
-use crate::manager::evaluate::timeline::StateChange;
+use crate::manager::evaluate::site::{
+    DatedTrace, ONGOING, QualitySummary, SiteOutage, SiteTimeline, trace_during,
+};
+use crate::manager::evaluate::timeline::{StateChange, keep_latest};
+use crate::model::line::{Hop, LineAddresses};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::StateFile;
 
 /// The maximum number of outages that are saved for each site (an agent's location). The same limit
-/// applies to the number of saved periods in which the agent was running.
+/// applies to each kind of period, such as those in which the line was degraded.
 const SAVED_MAX: usize = 1_000;
+/// The maximum number of traces that are saved for each site. One is as large as several outages.
+const SAVED_TRACES_MAX: usize = 200;
 /// How long the availability history of each agent's location is kept.
 const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 
@@ -34,6 +39,18 @@ pub(crate) struct SiteReport {
     pub outages: Vec<SiteOutage>,
     /// Whether the last outage was still ongoing at the end of the period.
     pub is_down: bool,
+    /// The periods in which the line was degraded, oldest first, clipped to the period. The last
+    /// ends at [`ONGOING`] if it lasted beyond the period.
+    pub degraded: Vec<Span>,
+    /// The periods on the backup line, in the same form as `degraded`.
+    pub backup: Vec<Span>,
+    traces: Vec<DatedTrace>,
+    /// The quality of the line, or `None` if the agent is too old to measure it.
+    pub quality: Option<QualitySummary>,
+    /// The site's addresses at the start of the period and after each change, oldest first.
+    pub addresses: Vec<(Wall, LineAddresses)>,
+    /// The `note` in the agent's entry. It must be escaped for display.
+    pub note: Option<String>,
 }
 
 impl SiteReport {
@@ -46,7 +63,19 @@ impl SiteReport {
                 .outages
                 .iter()
                 .any(|outage| outage.from < window.until && window.until < outage.until),
+            degraded: clip(&timeline.degraded, window),
+            backup: clip(&timeline.backup, window),
+            traces: timeline.traces.clone(),
+            quality: None,
+            addresses: Vec::new(),
+            note: None,
         }
+    }
+
+    /// Returns the hops that replied when the path was traced during `span`, which is an outage or
+    /// a degraded period. There are none if it wasn't traced.
+    pub fn trace(&self, span: Span) -> &[Hop] {
+        trace_during(self.traces.iter(), span)
     }
 
     /// Returns when `outage` ended, or `None` if it was still ongoing at the end of the report's
@@ -63,7 +92,34 @@ impl SiteReport {
             o.field("from", &outage.from)
                 .or_null("until", self.end_of(outage))
                 .field("cause", &outage.cause);
+            write_trace(o, self.trace(outage.span()));
         });
+        o.objects("degraded", &self.degraded, |o, span| {
+            write_period(o, *span);
+            write_trace(o, self.trace(*span));
+        });
+        o.objects("backup", &self.backup, |o, span| write_period(o, *span));
+    }
+}
+
+/// Returns the parts of `spans` within `window`. One that lasts beyond it ends at [`ONGOING`].
+fn clip(spans: &[Span], window: Span) -> Vec<Span> {
+    let mut parts = Vec::new();
+    for span in spans {
+        let Some(part) = span.overlap(window) else { continue };
+        parts.push(if span.until > window.until { Span { until: ONGOING, ..part } } else { part });
+    }
+    parts
+}
+
+fn write_period(o: &mut Object<'_>, span: Span) {
+    o.field("from", &span.from).or_null("until", (span.until < ONGOING).then_some(span.until));
+}
+
+/// Writes the `trace` field of an outage, unless there are no `hops`.
+pub(super) fn write_trace(o: &mut Object<'_>, hops: &[Hop]) {
+    if !hops.is_empty() {
+        o.field("trace", &hops.to_vec());
     }
 }
 
@@ -117,10 +173,14 @@ struct SavedSite {
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
+    degraded: Vec<(Wall, Wall)>,
+    backup: Vec<(Wall, Wall)>,
+    traces: Vec<DatedTrace>,
 }
 
 object_fields!(SavedSites: sites, until);
-object_fields!(SavedSite: id, running, outages);
+object_fields!(SavedSite: id, running, outages, degraded or Vec::new(), backup or Vec::new(),
+    traces or Vec::new());
 
 impl SavedSites {
     /// Collects the last year of outages for each site (an agent's host and network). Each site is
@@ -130,12 +190,19 @@ impl SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
         for (id, timeline) in timelines {
-            let running = timeline.running.iter().filter_map(|span| span.overlap(kept));
-            let mut running: Vec<_> = running.map(|span| (span.from, span.until)).collect();
-            running.drain(..running.len().saturating_sub(SAVED_MAX));
             let mut outages = timeline.outages_within(kept);
-            outages.drain(..outages.len().saturating_sub(SAVED_MAX));
-            sites.push(SavedSite { id, running, outages });
+            keep_latest(&mut outages, SAVED_MAX);
+            let mut traces = timeline.traces;
+            traces.retain(|trace| kept.contains(trace.at));
+            keep_latest(&mut traces, SAVED_TRACES_MAX);
+            sites.push(SavedSite {
+                id,
+                running: to_saved(&timeline.running, kept),
+                outages,
+                degraded: to_saved(&timeline.degraded, kept),
+                backup: to_saved(&timeline.backup, kept),
+                traces,
+            });
         }
         SavedSites { sites, until }
     }
@@ -157,8 +224,24 @@ impl SavedSites {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;
         };
-        let running = site.running.iter().map(|&(from, until)| Span { from, until });
-        let saved = SiteTimeline { running: running.collect(), outages: site.outages.clone() };
+        let saved = SiteTimeline {
+            running: from_saved(&site.running),
+            outages: site.outages.clone(),
+            degraded: from_saved(&site.degraded),
+            backup: from_saved(&site.backup),
+            traces: site.traces.clone(),
+        };
         saved.spliced(from.min(self.until), &known)
     }
+}
+
+fn to_saved(spans: &[Span], kept: Span) -> Vec<(Wall, Wall)> {
+    let parts = spans.iter().filter_map(|span| span.overlap(kept));
+    let mut pairs: Vec<_> = parts.map(|span| (span.from, span.until)).collect();
+    keep_latest(&mut pairs, SAVED_MAX);
+    pairs
+}
+
+fn from_saved(pairs: &[(Wall, Wall)]) -> Vec<Span> {
+    pairs.iter().map(|&(from, until)| Span { from, until }).collect()
 }

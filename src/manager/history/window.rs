@@ -14,14 +14,16 @@ use std::sync::Arc;
 use super::agent_rows::{AgentReplay, HistoricalRow};
 use super::daily_stats::{DailyStats, Days};
 use super::scope::Scope;
-use super::sites::{SavedSites, SiteReport};
+use super::sites::{SavedSites, SiteReport, write_trace};
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::base::json::Object;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
-use crate::manager::evaluate::site::{SiteContext, SiteRecords, SiteTimeline};
+use crate::manager::evaluate::site::{
+    QualitySummary, SiteContext, SiteRecords, SiteTimeline, network_faults, trace_during,
+};
 use crate::manager::evaluate::timeline::{StateChange, Timeline, restrict};
 use crate::manager::store::agent_state::{AgentState, history_dir};
 use crate::manager::store::clock_correction::Clocks;
@@ -29,8 +31,10 @@ use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
 use crate::manager::store::tail::RunId;
 use crate::model::config::{AgentNames, CatalogueTarget, Fleet, Matcher, Selection};
+use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
+use crate::model::stats::charts::Series;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
 use crate::sys::log;
@@ -53,13 +57,23 @@ pub struct Outage {
     pub cause: Option<Failure>,
     /// The agents that saw the target down, sorted by name.
     pub agents: Vec<Name>,
+    /// The path that each agent traced to the target. Read it through [`Outage::trace`].
+    pub(crate) traces: Vec<(Name, Vec<Hop>)>,
 }
 
 impl Outage {
     /// Returns the outage under the name `target`, without its cause and its agents.
     pub(crate) fn anonymous(&self, target: &Name) -> Outage {
         let Outage { from, until, ms, .. } = *self;
-        Outage { target: target.clone(), from, until, ms, cause: None, agents: Vec::new() }
+        Outage { target: target.clone(), from, until, ms, cause: None, agents: Vec::new(), traces: Vec::new() }
+    }
+
+    /// Returns the hops that replied on the way to the target, or none if it wasn't traced.
+    ///
+    /// A trace reveals where its agent is, so it is hidden if that agent is removed from `agents`.
+    pub(crate) fn trace(&self) -> &[Hop] {
+        let visible = self.traces.iter().find(|(agent, _)| self.agents.contains(agent));
+        visible.map_or(&[], |(_, hops)| hops)
     }
 
     /// Writes the outage's JSON fields that appear both in reports and in the HTTP API.
@@ -72,6 +86,7 @@ impl Outage {
             .or_null("why", cause.map(|cause| cause.why))
             .str("cause", cause.map_or("", |cause| &cause.text))
             .field("agents", &self.agents);
+        write_trace(o, self.trace());
     }
 }
 
@@ -214,7 +229,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .flat_map(BTreeMap::values)
             .map(|agent_replay| agent_replay.rows.len())
             .sum();
-        if self.listed_row_count != Some(row_count) {
+        let has_new_rows = self.listed_row_count != Some(row_count);
+        if has_new_rows {
             self.listed_row_count = Some(row_count);
             self.rebuild_rows();
             // Treat every agent-target pair as changed, because the rebuild has reset all evaluated
@@ -231,9 +247,48 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                     row,
                     self.measured(&target, &agent, measured_at),
                 );
+                let resolved = self.rows_of(&target, &agent).find_map(|row| row.resolved);
+                self.timelines.set_resolved(row, resolved);
             }
         }
+        self.update_faults(has_new_rows, now);
         self.timelines.update(&self.layout, now);
+    }
+
+    /// Passes each agent's outages of the LAN and the line to the timelines of its targets, if they
+    /// may have changed or the timelines `are_new`.
+    fn update_faults(&mut self, are_new: bool, now: Wall) {
+        let mut changed = Vec::new();
+        for (agent, replays) in &mut self.replays {
+            let mut has_changed = are_new;
+            for replay in replays.values_mut() {
+                has_changed |= std::mem::take(&mut replay.has_new_faults);
+            }
+            changed.extend(has_changed.then(|| agent.clone()));
+        }
+        for agent in changed {
+            if let Some(agent_no) = self.agent_no(&agent) {
+                let faults = network_faults(&self.site_records(&agent), now);
+                self.timelines.set_faults(&self.layout, agent_no, faults);
+            }
+        }
+    }
+
+    fn agent_no(&self, agent: &Name) -> Option<AgentNo> {
+        if let Some(index) = self.fleet.agents.iter().position(|known| known.name == *agent) {
+            return Some(AgentNo(index));
+        }
+        let row = self.rows.iter().position(|row| row.agent == *agent)?;
+        Some(self.layout.agents[row])
+    }
+
+    /// Iterates over the replays of the machines that have used an agent's name.
+    fn replays_of(&self, agent: &Name) -> impl Iterator<Item = &AgentReplay<C>> + use<'_, C> {
+        self.replays.get(agent).into_iter().flat_map(BTreeMap::values)
+    }
+
+    fn site_records(&self, agent: &Name) -> Vec<&SiteRecords> {
+        self.replays_of(agent).map(|replay| &replay.site).collect()
     }
 
     /// Returns the agent-target pairs that have changed since the last call, and clears their dirty
@@ -567,7 +622,15 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let causes = causes.filter(|(at, _)| *at < span.until);
         let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(from.0));
         let cause = closest.map(|(_, failure)| failure.clone());
-        Outage { target: target.clone(), from, until, ms, cause, agents }
+
+        let mut traces = Vec::new();
+        for agent in &agents {
+            let hops = trace_during(self.rows_of(target, agent).flat_map(|row| &row.traces), span);
+            if !hops.is_empty() {
+                traces.push((agent.clone(), hops.to_vec()));
+            }
+        }
+        Outage { target: target.clone(), from, until, ms, cause, agents, traces }
     }
 
     /// Returns whether `agent` saw the target down at any time during `span`.
@@ -606,7 +669,41 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ) -> SiteReport {
         let periods = self.site_periods(agent, selection);
         let periods = periods.without(&self.scope.catalogue.interruptions(agent));
-        SiteReport::new(agent.clone(), &self.site(agent, now).restricted(&periods), window)
+        let timeline = self.site(agent, now).restricted(&periods);
+        let mut report = SiteReport::new(agent.clone(), &timeline, window);
+
+        let covered = Spans::new(periods.within(window).collect());
+        for replay in self.replays_of(agent).filter(|replay| replay.site.line.has_evidence()) {
+            report.quality.get_or_insert_default().merge(&replay.line.total(&covered));
+            let changes = &replay.site.line.addresses;
+            let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Span::ALL.until]);
+            for (&(from, addresses), until) in changes.iter().zip(ends) {
+                let first = covered.within(Span { from, until }).next();
+                report.addresses.extend(first.map(|span| (span.from, addresses)));
+            }
+        }
+        report.addresses.sort_by_key(|(at, _)| *at);
+        // Earlier notes are not kept, and the current one may be about a later customer's line.
+        if periods.covers(Span { from: window.until, until: Wall::LAST }) {
+            let entry = self.fleet.agents.iter().find(|known| known.name == *agent);
+            report.note = entry.and_then(|entry| entry.note.clone());
+        }
+        report
+    }
+
+    /// Returns the quality of an agent's line in each bar of the chart `series`, from the oldest bar
+    /// to the one that contains `now`.
+    pub(crate) fn line_chart(
+        &self,
+        agent: &Name,
+        series: Series,
+        now: Wall,
+    ) -> Vec<QualitySummary> {
+        let mut bars = vec![QualitySummary::default(); series.size().1];
+        for replay in self.replays_of(agent) {
+            replay.line.merge_chart(series, now, &mut bars);
+        }
+        bars
     }
 
     /// Returns the periods in which the agent's site (its host and network) is included in
@@ -632,8 +729,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// `now`. Periods whose records have been deleted are filled in from the saved timeline.
     pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
         let Some(replays) = self.replays.get(agent) else { return SiteTimeline::default() };
-        let histories: Vec<&SiteRecords> =
-            replays.values().map(|agent_replay| &agent_replay.site).collect();
+        let histories = self.site_records(agent);
         let timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
 
         let retained_from = self.certain_from.get(agent).copied().unwrap_or_default();
@@ -649,17 +745,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// manager's own network explains it.
     fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
         let mut context = self.connections.get(agent).cloned().unwrap_or_default();
-        let fleet_index = self
-            .fleet
-            .agents
-            .iter()
-            .position(|fleet_agent| fleet_agent.name == *agent)
-            .map(AgentNo);
-        let agent_no = fleet_index.or_else(|| {
-            let row = self.rows.iter().position(|row| row.agent == *agent)?;
-            Some(self.layout.agents[row])
-        });
-        if let Some(agent_no) = agent_no {
+        context.line_rules = self.scope.catalogue.line_rules(agent);
+        if let Some(agent_no) = self.agent_no(agent) {
             self.timelines.add_anchors(&self.layout, agent_no, &mut context);
         }
         if context.connected_at.is_some() {
@@ -667,7 +754,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
 
         let built_in = self.fleet.agents.iter().find(|fleet_agent| fleet_agent.is_built_in());
-        if fleet_index.is_none() {
+        if self.fleet.agents.iter().all(|known| known.name != *agent) {
             // Don't count the ongoing disconnection of a removed agent as an outage, because the
             // agent is not expected to reconnect. Passing `Wall(0)` discards the disconnection
             // regardless of when it began.

@@ -116,6 +116,7 @@ mod tests {
 
     fn outage(long_ms: Option<u64>) -> Outage {
         Outage {
+            traces: Vec::new(),
             target: "web".parse().unwrap(),
             from: Wall(FROM),
             until: long_ms.map(|ms| Wall(FROM + ms)),

@@ -15,18 +15,28 @@
 //! A disconnection alone is not an outage once the agent has delivered its records, because the
 //! manager may have been the one that was unreachable. Where outages overlap, the cause that is
 //! nearest to the agent wins, since it hides the others.
+//!
+//! The timeline also lists the periods in which the [`line`](mod@line) was degraded or replaced by
+//! the backup line. Alerts, `status`, the page and reports all read it.
 
+mod line;
 mod records;
 
 use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::timeline::Timeline;
+use crate::model::config::LineRules;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::{PathEvidence, Wall};
+use crate::model::{PathEvidence, Versioned, Wall};
 
-pub(crate) use records::SiteRecords;
+pub(crate) use line::{
+    DatedTrace, LineState, QualitySummary, describe_trace, is_backup, trace_during,
+};
+pub(crate) use records::{SiteRecords, network_faults};
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
@@ -138,6 +148,7 @@ pub(crate) struct SiteContext {
     pub anchored: Vec<Span>,
     /// The periods in which all targets that test the agent's uplink were down.
     pub anchors_down: Vec<Span>,
+    pub line_rules: Versioned<LineRules>,
 }
 
 impl SiteContext {
@@ -158,13 +169,20 @@ pub(crate) struct SiteTimeline {
     pub running: Vec<Span>,
     /// The outages, sorted and disjoint.
     pub outages: Vec<SiteOutage>,
+    /// The periods in which the line was degraded, sorted and disjoint.
+    pub degraded: Vec<Span>,
+    /// The periods on the backup line, sorted and disjoint.
+    pub backup: Vec<Span>,
+    /// The traces that were made because the line failed or degraded.
+    pub traces: Vec<DatedTrace>,
 }
 
 impl SiteTimeline {
     /// Builds the availability timeline of an agent's location as of `now`. `histories` holds the
     /// records of each machine that has used the agent's name.
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
-        let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
+        let SiteTimeline { running, mut outages, .. } =
+            records::run_timeline(histories, context, now);
 
         // Discard outages that the agent only inferred from unresponsive hosts, if it had anchors
         // (targets that test its uplink) at the time. The anchors' results are more reliable.
@@ -195,7 +213,33 @@ impl SiteTimeline {
                 }
             }
         }
-        SiteTimeline { running, outages: absorb_short(resolve_overlaps(outages)) }
+
+        let lines = histories.iter().map(|records| &records.line);
+        let degraded = lines.clone().flat_map(|line| line.degraded(now));
+        SiteTimeline {
+            running,
+            outages: absorb_short(resolve_overlaps(outages)),
+            degraded: Spans::new(degraded.collect()).into(),
+            backup: line::backup_periods(lines.clone(), &context.line_rules),
+            traces: lines.flat_map(|line| line.traces.iter().cloned()).collect(),
+        }
+    }
+
+    /// Returns the periods in which the site was down for any reason, oldest first.
+    ///
+    /// An outage that begins soon after the host has booted belongs to the same incident, because
+    /// routers start more slowly after a power cut.
+    pub fn incidents(&self) -> Vec<Span> {
+        let mut incidents: Vec<Span> = Vec::new();
+        let mut max_gap = Duration::ZERO;
+        for outage in &self.outages {
+            match incidents.last_mut() {
+                Some(last) if outage.from.since(last.until) <= max_gap => last.until = outage.until,
+                _ => incidents.push(outage.span()),
+            }
+            max_gap = if outage.cause == SiteCause::Host { SIGNIFICANT } else { Duration::ZERO };
+        }
+        incidents
     }
 
     /// Returns when the LAN or the internet connection went down, or `None` if neither is down now.
@@ -214,22 +258,52 @@ impl SiteTimeline {
     /// Returns a copy of the timeline in which the state is unknown outside `periods`.
     pub fn restricted(self, periods: &Spans) -> SiteTimeline {
         let outages = periods.iter().flat_map(|span| self.outages_within(span)).collect();
-        SiteTimeline { running: Spans::new(self.running).intersection(periods).into(), outages }
+        let restrict = |spans| Vec::from(Spans::new(spans).intersection(periods));
+        SiteTimeline {
+            running: restrict(self.running),
+            outages,
+            degraded: restrict(self.degraded),
+            backup: restrict(self.backup),
+            traces: self.traces.into_iter().filter(|trace| periods.contains(trace.at)).collect(),
+        }
     }
 
     /// Returns a timeline that equals `self` before `at`, and `later` from then on.
     pub fn spliced(&self, at: Wall, later: &SiteTimeline) -> SiteTimeline {
         let before = Span { from: Wall(0), until: at };
         let after = Span { from: at, until: ONGOING };
-        let mut running: Vec<Span> =
-            self.running.iter().filter_map(|span| span.overlap(before)).collect();
-        running.extend(later.running.iter().filter_map(|span| span.overlap(after)));
+        let splice = |earlier: &[Span], later: &[Span]| {
+            let earlier = earlier.iter().filter_map(|span| span.overlap(before));
+            let later = later.iter().filter_map(|span| span.overlap(after));
+            Vec::from(Spans::new(earlier.chain(later).collect()))
+        };
 
         let mut outages = self.outages_within(before);
         outages.extend(later.outages_within(after));
         merge_same_cause(&mut outages);
-        SiteTimeline { running: Spans::new(running).into(), outages }
+        let traces = self.traces.iter().filter(|trace| trace.at < at);
+        let traces = traces.chain(later.traces.iter().filter(|trace| trace.at >= at));
+        SiteTimeline {
+            running: splice(&self.running, &later.running),
+            outages,
+            degraded: splice(&self.degraded, &later.degraded),
+            backup: splice(&self.backup, &later.backup),
+            traces: traces.cloned().collect(),
+        }
     }
+}
+
+/// Converts sorted periods of downtime to the kind of timeline that targets have, so that the same
+/// rule decides whether a site is flapping.
+pub(crate) fn downtime_timeline(periods: &[Span]) -> Timeline {
+    let mut changes = vec![(Wall(0), State::Up)];
+    for span in periods {
+        changes.push((span.from, State::Down));
+        if span.until < ONGOING {
+            changes.push((span.until, State::Up));
+        }
+    }
+    Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
 /// Makes outages disjoint and sorts them by time. Where they overlap, the one whose [`SiteCause`]

@@ -7,9 +7,12 @@
 
 use std::time::Duration;
 
+use super::line::LineRecords;
 use super::{
     ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteTimeline, subtract,
 };
+use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
+use crate::manager::evaluate::suppression::Suppression;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SkipReason};
@@ -36,6 +39,7 @@ pub(crate) struct SiteRecords {
     /// The periods for which the agent's records were lost.
     lost: Vec<Span>,
     excused: Vec<ExcusedPeriod>,
+    pub line: LineRecords,
 }
 
 /// What is known about one run of the agent process, from start to exit.
@@ -49,6 +53,7 @@ struct Run {
     /// agent started.
     has_start: bool,
     has_results: bool,
+    has_line_evidence: bool,
     /// The host's boot ID and boot time. The ID is empty on systems that don't provide one.
     boot: Option<(String, Wall)>,
     /// The probe interval and the number of targets that the agent resumed probing at startup, or
@@ -122,7 +127,14 @@ impl SiteRecords {
                     run.last = run.last.max(summary.to.offset_by(offset_ms));
                 }
             }
-            Body::Start { .. } => run.has_start = true,
+            Body::Start { .. } => {
+                run.has_start = true;
+                self.line.restart(at);
+            }
+            Body::Line { evidence, .. } => {
+                run.has_line_evidence = true;
+                self.line.apply(evidence, at, offset_ms);
+            }
             Body::Clock { boot, up_ms } => run.apply_clock(boot, *up_ms, at),
             Body::Began { interval, resumed: true, .. } => run.resume_target(*interval),
             Body::Path { path, .. } => {
@@ -145,6 +157,11 @@ impl SiteRecords {
     /// Records a failure at `at` that did not count against its target because the agent's network
     /// seemed to be down. The target is probed every `interval`.
     pub fn excuse(&mut self, at: Wall, interval: Duration) {
+        // An agent that measures its line records every outage, and also excuses the probes that a
+        // lossy line swallows.
+        if self.runs.last().is_some_and(|run| run.has_line_evidence) {
+            return;
+        }
         match self.excused.last_mut() {
             // Extend the previous period if this failure follows within two probe intervals. The
             // slack is needed because an unresponsive target is not probed at exactly its interval.
@@ -181,6 +198,7 @@ impl SiteRecords {
         keep_latest(&mut self.outages, limit);
         keep_latest(&mut self.lost, limit);
         keep_latest(&mut self.excused, limit);
+        self.line.keep_latest(limit);
     }
 }
 
@@ -350,7 +368,29 @@ pub(super) fn run_timeline(
     let bridges: Vec<SiteOutage> =
         unfinished.iter().filter_map(|fault| bridge_restart(fault, &outages)).collect();
     outages.extend(bridges);
-    SiteTimeline { running: Spans::new(running).into(), outages }
+    SiteTimeline { running: Spans::new(running).into(), outages, ..SiteTimeline::default() }
+}
+
+/// Returns the outages of the LAN and the line that the agent itself has measured.
+pub(crate) fn network_faults(histories: &[&SiteRecords], now: Wall) -> NetworkFaults {
+    let outages = run_timeline(histories, &SiteContext::default(), now).outages;
+    let periods = |cause: SiteCause| {
+        let matching = outages.iter().filter(|outage| outage.cause == cause);
+        Spans::new(matching.map(SiteOutage::span).collect())
+    };
+    let line = periods(SiteCause::Line);
+    let mut faults = NetworkFaults::default();
+    for span in Spans::new(outages.iter().map(SiteOutage::span).collect()).iter() {
+        if line.within(span).next().is_some() {
+            let mut addresses =
+                histories.iter().map(|records| records.line.last_addresses(span.until));
+            faults.cuts.push(Cut { span, agent: addresses.find_map(|addresses| addresses.lan) });
+        }
+    }
+    for span in periods(SiteCause::Lan).iter() {
+        faults.lan.push(Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span });
+    }
+    faults
 }
 
 /// Returns an outage that bridges the gap left when an agent restarts during a network fault. It

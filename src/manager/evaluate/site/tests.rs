@@ -378,9 +378,16 @@ fn runs_may_arrive_interleaved() {
 #[test]
 fn a_spliced_timeline_keeps_an_outage_whole() {
     let line = |from, until| SiteOutage::new(span(from, until), SiteCause::Line);
-    let saved =
-        SiteTimeline { running: vec![span(0, 90)], outages: vec![line(10, 20), line(40, 90)] };
-    let known = SiteTimeline { running: vec![span(30, 200)], outages: vec![line(30, 120)] };
+    let saved = SiteTimeline {
+        running: vec![span(0, 90)],
+        outages: vec![line(10, 20), line(40, 90)],
+        ..SiteTimeline::default()
+    };
+    let known = SiteTimeline {
+        running: vec![span(30, 200)],
+        outages: vec![line(30, 120)],
+        ..SiteTimeline::default()
+    };
     let spliced = saved.spliced(at(50), &known);
     assert_eq!(outages(&spliced), "line 10-20, line 40-120");
     assert_eq!(spliced.running, [span(0, 200)]);

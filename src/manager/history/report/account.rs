@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::ledger::{Explanation, Ledger, UnobservedCause};
 use super::{ProbeCounts, ReportStats, TargetReport};
+use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SiteCause, SiteTimeline};
@@ -187,8 +188,18 @@ impl<'w> Accountant<'w> {
         for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, widened(periods, margin), None));
         }
+        // A target behind the line stays excused while it returns.
+        let line_outages = self.site_outages(target, &[SiteCause::Line]);
+        let returning = line_outages
+            .iter()
+            .map(|span| Span { until: span.until.after(RETURNS_WITHIN + margin), ..span });
         explanations.extend([
             explanation(UnobservedCause::Agent, stopped.clone(), None),
+            explanation(
+                UnobservedCause::Line,
+                Spans::new(returning.collect()),
+                Some(State::Unknown),
+            ),
             explanation(
                 UnobservedCause::Agent,
                 widened(&unexplained_outages, margin),

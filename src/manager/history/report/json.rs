@@ -21,6 +21,8 @@ impl Report {
             o.objects("sites", &self.sites, |o, site| {
                 site.write(o);
                 o.f64("loss", self.loss_at(&site.name).fraction());
+                let quality = site.quality.unwrap_or_default();
+                o.field("unconfirmed", &quality.is_unconfirmed().then_some(true));
             });
             self.write_lists(o);
 

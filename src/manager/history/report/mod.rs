@@ -305,9 +305,15 @@ impl Report {
         }
     }
 
-    /// Returns the fraction of an agent's connections that lost a packet, across all targets in the
-    /// report. `site` is the agent's name.
+    /// Returns the packet loss of the line of the agent `site`.
+    ///
+    /// Older agents don't measure their line. For them, this is the fraction of their connections
+    /// that lost a packet, across all targets in the report.
     pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
+        let report = self.sites.iter().find(|report| report.name == *site);
+        if let Some(quality) = report.and_then(|report| report.quality) {
+            return quality.loss();
+        }
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
     }

@@ -143,7 +143,9 @@ impl Entry for FleetAgent {
         keys.duration("outage_after", &mut self.outage_after, Duration::ZERO..=OUTAGE_AFTER_MAX);
         keys.describe("the percentage of lost packets at which the line is degraded; by default 10, and 0 means never");
         keys.number("line_loss", &mut self.line.loss, 0..=100);
-        keys.describe("the networks of the main line; outside them, the site is on its backup line");
+        keys.describe(
+            "the networks of the main line; outside them, the site is on its backup line",
+        );
         let networks = &mut self.line.main_line;
         keys.string_list("main_line", networks, MAIN_LINE_MAX, "a network in quotes");
         keys.describe("shown with the site and in its alerts: provider, circuit, phone number");

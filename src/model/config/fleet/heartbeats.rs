@@ -12,7 +12,8 @@ impl FleetTarget {
     /// fixed settings instead, so that a single result is enough to change its state.
     pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
         if self.kind.has_probe_settings() {
-            return self.settings.or(defaults);
+            let needs_line = self.settings.needs_line.or(self.kind.needs_line().then_some(true));
+            return Settings { needs_line, ..self.settings }.or(defaults);
         }
         Settings {
             interval: Some(RECORD_INTERVAL),

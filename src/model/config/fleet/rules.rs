@@ -34,6 +34,7 @@ pub(super) fn rules(settings: Settings, want: Want) -> Rules {
         down_when: settings.down_when.unwrap_or(defaults.down_when),
         cert_days: settings.cert_days,
         interval: settings.interval.unwrap_or(defaults.interval),
+        needs_line: settings.needs_line,
     }
 }
 

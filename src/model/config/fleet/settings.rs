@@ -27,6 +27,8 @@ pub struct Settings {
     pub retry_interval: Option<Duration>,
     pub down_when: Option<DownWhen>,
     pub cert_days: Option<u32>,
+    /// This key is not available in `defaults`.
+    pub(crate) needs_line: Option<bool>,
 }
 
 impl Settings {
@@ -75,6 +77,7 @@ impl Settings {
             retry_interval: self.retry_interval.or(fallback.retry_interval),
             down_when: self.down_when.or(fallback.down_when),
             cert_days: self.cert_days.or(fallback.cert_days),
+            needs_line: self.needs_line.or(fallback.needs_line),
         }
     }
 }

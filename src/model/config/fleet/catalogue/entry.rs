@@ -370,6 +370,7 @@ fn write_settings<'o, 'j>(o: &'o mut Object<'j>, settings: &Settings) -> &'o mut
         .field("up_after", &settings.up_after.map(u64::from))
         .field("down_when", &settings.down_when)
         .field("cert_days", &settings.cert_days.map(u64::from))
+        .field("needs_line", &settings.needs_line)
 }
 
 fn read_settings(members: &[Member<'_>]) -> Result<Settings, String> {
@@ -381,6 +382,7 @@ fn read_settings(members: &[Member<'_>]) -> Result<Settings, String> {
         up_after: read_count(members, "up_after")?,
         down_when: read_member(members, "down_when")?,
         cert_days: read_count(members, "cert_days")?,
+        needs_line: read_member(members, "needs_line")?,
         ..Settings::default()
     })
 }

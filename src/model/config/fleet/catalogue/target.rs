@@ -1,5 +1,6 @@
 //! The history of one target, stored as the sequence of its configurations.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::NEVER;
@@ -144,6 +145,16 @@ impl CatalogueTarget {
     /// Iterates over all addresses that the target has had, possibly with repeats.
     pub fn endpoints(&self) -> impl Iterator<Item = &HostPort> {
         self.versions.iter().map(|version| &version.state.address)
+    }
+
+    /// Returns the target's IP address over time, which is `None` while it has a host name.
+    pub(crate) fn literal_addresses(&self) -> Versioned<Option<IpAddr>> {
+        let literal = |version: &Version| version.state.address.literal().map(|addr| addr.ip());
+        let mut earlier = Vec::new();
+        for pair in self.versions.windows(2).filter(|pair| literal(&pair[0]) != literal(&pair[1])) {
+            earlier.push((pair[1].span.from, Arc::new(literal(&pair[0]))));
+        }
+        Versioned::new(literal(self.latest()), earlier)
     }
 
     /// Returns the name and group that the fleet file gave the target at the time `at`.

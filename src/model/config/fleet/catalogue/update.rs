@@ -188,8 +188,11 @@ impl Catalogue {
         }
         for agent in &fleet.agents {
             let anchors = agent.anchors.iter().filter_map(|anchor| ids.get(anchor));
-            let membership =
-                Membership { anchors: anchors.copied().collect(), is_implied: agent.is_implied, line: agent.line.clone() };
+            let membership = Membership {
+                anchors: anchors.copied().collect(),
+                is_implied: agent.is_implied,
+                line: agent.line.clone(),
+            };
             if unmatched.remove(&agent.name) != Some(&membership) {
                 changes.push(Change::Agent(agent.name.clone(), membership));
             }

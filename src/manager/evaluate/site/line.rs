@@ -1,0 +1,444 @@
+//! The state of a site's line, its quality, and the periods in which it was degraded or replaced by
+//! the backup line.
+//!
+//! The agent only gathers evidence. It runs the test for packet loss, because that needs the outcome
+//! of every ping, and records the result with each minute's quality.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::ONGOING;
+use crate::base::json::object_fields;
+use crate::base::keyword::words;
+use crate::base::units::Cidr;
+use crate::manager::evaluate::timeline::keep_latest;
+use crate::model::config::LineRules;
+use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality};
+use crate::model::maintenance::Span;
+use crate::model::stats::Ratio;
+use crate::model::{Versioned, Wall, millis};
+
+/// The period that the current quality covers.
+const RECENT: Duration = Duration::from_secs(300);
+/// Maximum number of records kept for the current quality.
+const RECENT_MAX: usize = 64;
+/// How long a restarted agent may need to confirm that the line is still degraded.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(300);
+/// A degraded period ends if the line is not measured for this long.
+const UNMEASURED_MAX: Duration = Duration::from_secs(600);
+/// How long after the end of a problem its trace may still be running.
+const TRACED_WITHIN: Duration = Duration::from_secs(30);
+
+words! {
+    /// The state of a site's line.
+    pub enum LineState {
+        Up = "up",
+        Degraded = "degraded",
+        Down = "down",
+        /// The agent is disconnected, its LAN is down, or it knows no public address to measure.
+        Unknown = "unknown",
+    }
+}
+
+/// The quality of a line over any period. Each measurement is weighted by its duration, because the
+/// agent pings faster while it suspects loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct QualitySummary {
+    /// The lost and the total milliseconds, in periods whose loss was confirmed.
+    confirmed: Ratio,
+    unconfirmed: Ratio,
+    min_us: Option<u64>,
+    max_us: u64,
+    quartiles_us: [WeightedMean; 3],
+    jitter_us: WeightedMean,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+struct WeightedMean {
+    sum: u64,
+    weight: u64,
+}
+
+impl WeightedMean {
+    fn add(&mut self, value: u64, weight: u64) {
+        self.merge(WeightedMean { sum: value.saturating_mul(weight), weight });
+    }
+
+    fn merge(&mut self, other: WeightedMean) {
+        self.sum = self.sum.saturating_add(other.sum);
+        self.weight += other.weight;
+    }
+
+    fn value(self) -> Option<u64> {
+        self.sum.checked_div(self.weight)
+    }
+}
+
+impl QualitySummary {
+    pub fn add(&mut self, quality: &LineQuality) {
+        let ms = quality.ms.clamp(1, millis(UNMEASURED_MAX));
+        if quality.sent > 0 {
+            let lost = quality.lost.min(quality.sent);
+            let lost_ms = u128::from(ms) * u128::from(lost) / u128::from(quality.sent);
+            let loss =
+                if quality.unconfirmed { &mut self.unconfirmed } else { &mut self.confirmed };
+            *loss = Ratio(loss.0 + lost_ms as u64, loss.1 + ms);
+        }
+        let Some(latency) = quality.latency else { return };
+        self.min_us = self.min_us.into_iter().chain([latency.min_us]).min();
+        self.max_us = self.max_us.max(latency.max_us);
+        let quartiles = [latency.p25_us, latency.p50_us, latency.p75_us];
+        for (mean, us) in self.quartiles_us.iter_mut().zip(quartiles) {
+            mean.add(us, ms);
+        }
+        if let Some(us) = latency.jitter_us {
+            self.jitter_us.add(us, ms);
+        }
+    }
+
+    pub fn merge(&mut self, other: &QualitySummary) {
+        self.confirmed = [self.confirmed, other.confirmed].into_iter().sum();
+        self.unconfirmed = [self.unconfirmed, other.unconfirmed].into_iter().sum();
+        self.min_us = self.min_us.into_iter().chain(other.min_us).min();
+        self.max_us = self.max_us.max(other.max_us);
+        for (mean, other) in self.quartiles_us.iter_mut().zip(other.quartiles_us) {
+            mean.merge(other);
+        }
+        self.jitter_us.merge(other.jitter_us);
+    }
+
+    /// Returns the packet loss, which is empty if nothing was measured. Unconfirmed measurements
+    /// count only if there are no others.
+    pub fn loss(&self) -> Ratio {
+        if self.is_unconfirmed() { self.unconfirmed } else { self.confirmed }
+    }
+
+    /// Returns whether there is a figure for the loss, but only one point on the path supports it.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.confirmed.1 == 0 && self.unconfirmed.1 > 0
+    }
+
+    /// Returns the extremes of the round-trip time, and the means of its other statistics.
+    pub fn latency(&self) -> Option<LineLatency> {
+        let [p25_us, p50_us, p75_us] = self.quartiles_us.map(WeightedMean::value);
+        Some(LineLatency {
+            min_us: self.min_us?,
+            p25_us: p25_us?,
+            p50_us: p50_us?,
+            p75_us: p75_us?,
+            max_us: self.max_us,
+            jitter_us: self.jitter_us.value(),
+        })
+    }
+}
+
+/// The hops that replied to a trace, and the time at which it was recorded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct DatedTrace {
+    pub at: Wall,
+    pub hops: Vec<Hop>,
+}
+
+object_fields!(DatedTrace: at, hops);
+
+/// Returns the hops of the first of `traces` that was made during `span`, or none if there is no such
+/// trace.
+pub(crate) fn trace_during<'t>(
+    traces: impl Iterator<Item = &'t DatedTrace>,
+    span: Span,
+) -> &'t [Hop] {
+    let until = span.until.after(TRACED_WITHIN);
+    let during = traces.filter(|trace| Span { until, ..span }.contains(trace.at));
+    during.min_by_key(|trace| trace.at).map_or(&[], |trace| &trace.hops)
+}
+
+/// Describes where a trace ended, as in `the path ends after hop 4, 198.51.100.9`.
+pub(crate) fn describe_trace(hops: &[Hop]) -> Option<String> {
+    let Hop { hop, address } = hops.last()?;
+    Some(format!("the path ends after hop {hop}, {address}"))
+}
+
+/// What an agent's records show about its line, apart from outages.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LineRecords {
+    /// The degraded periods, oldest first. The last may end at [`ONGOING`].
+    degraded: Vec<Span>,
+    /// The site's addresses after each change, oldest first.
+    pub addresses: Vec<(Wall, LineAddresses)>,
+    /// The traces that were made because the line failed or degraded.
+    pub(super) traces: Vec<DatedTrace>,
+    /// The latest quality records, oldest first.
+    recent: VecDeque<(Wall, LineQuality)>,
+    /// When the agent restarted, unless it has confirmed since then that the line is degraded.
+    restarted_at: Option<Wall>,
+}
+
+impl LineRecords {
+    /// Applies a record from the time `at`. `offset_ms` converts its other times to the manager's
+    /// clock.
+    pub(super) fn apply(&mut self, evidence: &LineEvidence, at: Wall, offset_ms: i64) {
+        match evidence {
+            LineEvidence::Quality(quality) => self.apply_quality(quality, at, offset_ms),
+            LineEvidence::Addresses(addresses) => {
+                if self.addresses.last().is_none_or(|(_, last)| last != addresses) {
+                    self.addresses.push((at, *addresses));
+                }
+            }
+            LineEvidence::Trace(trace) if trace.target.is_none() => {
+                self.traces.push(DatedTrace { at, hops: trace.hops.clone() });
+            }
+            LineEvidence::Trace(_) => {}
+        }
+    }
+
+    pub(super) fn restart(&mut self, at: Wall) {
+        self.restarted_at = Some(at);
+    }
+
+    fn apply_quality(&mut self, quality: &LineQuality, at: Wall, offset_ms: i64) {
+        let gap_from = self.unmeasured_since(at);
+        if let Some(gap_from) = gap_from {
+            self.end_degraded(gap_from);
+        }
+        match quality.degraded {
+            Some(since) if self.degraded_since().is_none() => {
+                let mut from = since.offset_by(offset_ms);
+                if gap_from.is_some() {
+                    from = from.max(at.before(Duration::from_millis(quality.ms)));
+                }
+                let earliest = self.degraded.last().map_or(from, |last| last.until.offset_by(1));
+                self.degraded.push(Span { from: from.min(at).max(earliest), until: ONGOING });
+                self.restarted_at = None;
+            }
+            Some(_) => self.restarted_at = None,
+            None if self.restarted_at.is_some_and(|start| at.since(start) < CONFIRMED_WITHIN) => {}
+            None => self.end_degraded(at),
+        }
+
+        self.recent.push_back((at, *quality));
+        while self.recent.len() > RECENT_MAX || at.since(self.recent[0].0) > RECENT {
+            self.recent.pop_front();
+        }
+    }
+
+    /// Returns the time of the last quality record, if it is too old to describe the line at `now`.
+    fn unmeasured_since(&self, now: Wall) -> Option<Wall> {
+        self.recent.back().map(|(at, _)| *at).filter(|at| now.since(*at) > UNMEASURED_MAX)
+    }
+
+    fn degraded_since(&self) -> Option<Wall> {
+        self.degraded.last().filter(|span| span.until == ONGOING).map(|span| span.from)
+    }
+
+    fn end_degraded(&mut self, at: Wall) {
+        if let Some(span) = self.degraded.last_mut().filter(|span| span.until == ONGOING) {
+            span.until = at.max(span.from);
+        }
+    }
+
+    /// Returns the degraded periods as of `now`, oldest first.
+    pub(super) fn degraded(&self, now: Wall) -> Vec<Span> {
+        let measured = Span { from: Wall(0), until: self.unmeasured_since(now).unwrap_or(ONGOING) };
+        self.degraded.iter().filter_map(|span| span.overlap(measured)).collect()
+    }
+
+    /// Returns whether the agent records evidence about its line. Older agents don't.
+    pub fn has_evidence(&self) -> bool {
+        !self.addresses.is_empty() || !self.recent.is_empty()
+    }
+
+    /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
+    /// is degraded, the time before the loss began is left out.
+    pub fn current_quality(&self, unfinished: Option<LineQuality>, now: Wall) -> QualitySummary {
+        let from = now.before(RECENT).max(self.degraded_since().unwrap_or_default());
+        let recorded = self.recent.iter().filter(|(at, _)| *at > from);
+        let mut summary = QualitySummary::default();
+        for quality in recorded.map(|(_, quality)| quality).chain(&unfinished) {
+            summary.add(quality);
+        }
+        summary
+    }
+
+    /// Returns the latest value that each address had up to the time `at`.
+    pub fn last_addresses(&self, at: Wall) -> LineAddresses {
+        let newest_first = self.addresses.iter().rev().filter(|(from, _)| *from <= at);
+        LineAddresses {
+            provider: newest_first.clone().find_map(|(_, addresses)| addresses.provider),
+            public: newest_first.clone().find_map(|(_, addresses)| addresses.public),
+            lan: newest_first.clone().find_map(|(_, addresses)| addresses.lan),
+        }
+    }
+
+    pub(super) fn keep_latest(&mut self, limit: usize) {
+        keep_latest(&mut self.degraded, limit);
+        keep_latest(&mut self.addresses, limit);
+        keep_latest(&mut self.traces, limit);
+    }
+}
+
+/// Returns the periods on the backup line, oldest first. `lines` has the records of each machine that
+/// has served the site. A time without any usable address neither starts nor ends a period.
+pub(super) fn backup_periods<'l>(
+    lines: impl Iterator<Item = &'l LineRecords>,
+    rules: &Versioned<LineRules>,
+) -> Vec<Span> {
+    let mut changes: Vec<_> = lines.flat_map(|line| &line.addresses).collect();
+    changes.sort_by_key(|(at, _)| *at);
+    let mut times: Vec<Wall> = changes.iter().map(|(at, _)| *at).chain(rules.changes()).collect();
+    times.sort_unstable();
+
+    let mut periods = Vec::new();
+    let mut since = None;
+    for at in times {
+        let known_count = changes.partition_point(|(from, _)| *from <= at);
+        let Some((_, addresses)) = changes[..known_count].last() else { continue };
+        let main_line = &rules.at(at).main_line;
+        match is_backup(main_line, addresses) {
+            Some(true) => since = since.or(Some(at)),
+            None if !main_line.is_empty() => {}
+            _ => periods.extend(since.take().map(|from| Span { from, until: at })),
+        }
+    }
+    periods.extend(since.map(|from| Span { from, until: ONGOING }));
+    periods
+}
+
+/// Returns whether a site with these addresses is on its backup line, or `None` if none of them is
+/// in an IP family that `main_line` lists.
+pub(crate) fn is_backup(main_line: &[Cidr], addresses: &LineAddresses) -> Option<bool> {
+    let mut known: Vec<IpAddr> = addresses.provider.into_iter().chain(addresses.public).collect();
+    known.retain(|ip| main_line.iter().any(|net| net.is_ipv6() == ip.to_canonical().is_ipv6()));
+    if known.is_empty() {
+        return None;
+    }
+    Some(!known.iter().any(|ip| main_line.iter().any(|net| net.contains(*ip))))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    fn minute(number: u64) -> Wall {
+        Wall(number * 60_000)
+    }
+
+    fn minutes(spans: &[Span]) -> String {
+        let text = |span: &Span| match span.until {
+            ONGOING => format!("{}-", span.from.0 / 60_000),
+            until => format!("{}-{}", span.from.0 / 60_000, until.0 / 60_000),
+        };
+        spans.iter().map(text).collect::<Vec<_>>().join(" ")
+    }
+
+    fn quality(sent: u64, lost: u64) -> LineQuality {
+        LineQuality { ms: 60_000, sent, lost, ..LineQuality::default() }
+    }
+
+    fn addresses(provider: &str, public: &str) -> LineAddresses {
+        LineAddresses { provider: provider.parse().ok(), public: public.parse().ok(), lan: None }
+    }
+
+    fn main_line(networks: &str) -> LineRules {
+        let main_line = networks.split_whitespace().map(|net| net.parse().unwrap()).collect();
+        LineRules { main_line, loss: None }
+    }
+
+    /// Each letter is a minute: `u` ends with a good record, `d` with one that has been degraded
+    /// since the first `d` of its series, `|` with a restart, and `.` with nothing.
+    #[test]
+    fn a_degraded_period_survives_a_restart_but_not_a_long_gap() {
+        for (script, expected) in [
+            ("uuuu", ""),
+            ("uudd", "2-"),
+            ("uudduu", "2-5"),
+            ("udduddu", "1-4 4-7"),
+            ("ud|uudd", "1-"),
+            ("ud|uuuuu", "1-8"),
+            ("udd............", "1-3"),
+            ("udd............d", "1-3 15-"),
+        ] {
+            let mut records = LineRecords::default();
+            let mut since = None;
+            for (number, letter) in (1..).zip(script.chars()) {
+                match letter {
+                    '.' => continue,
+                    'd' => since = since.or(Some(minute(number - 1))),
+                    _ => since = None,
+                }
+                if letter == '|' {
+                    records.restart(minute(number));
+                } else {
+                    let quality = LineQuality { degraded: since, ..quality(10, 0) };
+                    records.apply(&LineEvidence::Quality(quality), minute(number), 0);
+                }
+            }
+            let now = minute(script.len() as u64);
+            assert_eq!(minutes(&records.degraded(now)), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn loss_is_weighted_by_time_and_prefers_confirmed_figures() {
+        let mut summary = QualitySummary::default();
+        summary.add(&LineQuality { unconfirmed: true, ..quality(10, 9) });
+        assert_eq!((summary.loss().hundredths(), summary.is_unconfirmed()), (Some(9_000), true));
+        summary.add(&quality(12, 0));
+        summary.add(&quality(120, 60));
+        assert_eq!((summary.loss().hundredths(), summary.is_unconfirmed()), (Some(2_500), false));
+        assert_eq!(summary.latency(), None);
+    }
+
+    #[test]
+    fn the_current_quality_includes_the_unfinished_minute() {
+        let mut records = LineRecords::default();
+        for (number, lost) in [(1, 10), (9, 0)] {
+            records.apply(&LineEvidence::Quality(quality(10, lost)), minute(number), 0);
+        }
+        let summary = records.current_quality(Some(quality(10, 2)), minute(10));
+        assert_eq!(summary.loss().hundredths(), Some(1_000));
+    }
+
+    #[test]
+    fn a_site_is_on_its_backup_line_if_no_known_address_is_on_the_main_line() {
+        for (networks, provider, public, expected) in [
+            ("", "192.0.2.1", "192.0.2.2", None),
+            ("203.0.113.0/24", "", "", None),
+            ("203.0.113.0/24", "192.0.2.1", "", Some(true)),
+            ("203.0.113.0/24", "100.64.0.1", "203.0.113.7", Some(false)),
+            ("203.0.113.0/24", "203.0.113.1", "192.0.2.2", Some(false)),
+            ("203.0.113.0/24", "", "2001:db8::1", None),
+            ("203.0.113.0/24 2001:db8:1::/48", "", "2001:db8::1", Some(true)),
+        ] {
+            let found = is_backup(&main_line(networks).main_line, &addresses(provider, public));
+            assert_eq!(found, expected, "{networks}: {provider} {public}");
+        }
+    }
+
+    #[test]
+    fn backup_periods_follow_the_rules_of_their_time() {
+        let mut records = LineRecords::default();
+        for (number, provider) in [
+            (1, "203.0.113.1"),
+            (10, "192.0.2.1"),
+            (12, ""),
+            (13, "192.0.2.9"),
+            (20, "203.0.113.1"),
+        ] {
+            records.apply(&LineEvidence::Addresses(addresses(provider, "")), minute(number), 0);
+        }
+        let [none, main, other] = ["", "203.0.113.0/24", "192.0.2.0/24"].map(main_line);
+        for (before, edited_at, after, expected) in [
+            (&main, 0, &main, "10-20"),
+            (&none, 15, &main, "15-20"),
+            (&main, 15, &none, "10-15"),
+            (&main, 30, &other, "10-20 30-"),
+        ] {
+            let earlier = vec![(minute(edited_at), Arc::new(before.clone()))];
+            let rules = Versioned::new(after.clone(), earlier);
+            assert_eq!(minutes(&backup_periods([&records].into_iter(), &rules)), expected);
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Accumulates the quality of a site's line for reports and charts, in bounded memory.
+
+use std::collections::BTreeMap;
+
+use crate::manager::evaluate::site::QualitySummary;
+use crate::model::Wall;
+use crate::model::line::LineQuality;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::stats::charts::Series;
+
+/// The number of parts into which a query's window is divided, so that a total can leave out the
+/// time in which the site belonged to somebody else.
+const PARTS: u64 = 128;
+
+/// The quality of one agent's line over time.
+#[derive(Debug, Default)]
+pub(super) struct LineStats {
+    /// The parts of the window, by number, each with the period that its records cover.
+    parts: BTreeMap<u64, (Span, QualitySummary)>,
+    /// The bars of each of [`Series::CHARTS`], by their number since the Unix epoch.
+    charts: [BTreeMap<u64, QualitySummary>; Series::CHARTS.len()],
+}
+
+impl LineStats {
+    /// Adds the quality of the period that ended at `at`.
+    pub fn add(&mut self, quality: &LineQuality, at: Wall, window: Span, now: Wall) {
+        let until = at.min(now);
+        let middle = Wall(until.0.saturating_sub(quality.ms / 2));
+        if window.contains(middle) {
+            let part_ms = (window.until.0 - window.from.0).div_ceil(PARTS);
+            let number = (middle.0 - window.from.0) / part_ms;
+            let first = (Span { from: middle, until: middle }, QualitySummary::default());
+            let (span, summary) = self.parts.entry(number).or_insert(first);
+            *span =
+                Span { from: span.from.min(middle), until: span.until.max(middle.offset_by(1)) };
+            summary.add(quality);
+        }
+
+        for (series, bars) in Series::CHARTS.into_iter().zip(&mut self.charts) {
+            let (bar_ms, _) = series.size();
+            let oldest = series.begins(now).0 / bar_ms;
+            // A record can be longer than a bar, so it goes into each bar whose middle it covers,
+            // and at least into the one that contains its own middle.
+            let from = until.0.saturating_sub(quality.ms);
+            let first = ((from + bar_ms / 2) / bar_ms).min(middle.0 / bar_ms);
+            let last = (until.0.saturating_sub(bar_ms / 2 + 1) / bar_ms).max(middle.0 / bar_ms);
+            for number in first.max(oldest)..=last {
+                bars.entry(number).or_default().add(quality);
+            }
+            while bars.first_key_value().is_some_and(|(number, _)| *number < oldest) {
+                bars.pop_first();
+            }
+        }
+    }
+
+    /// Returns the quality during `periods`.
+    pub fn total(&self, periods: &Spans) -> QualitySummary {
+        let mut total = QualitySummary::default();
+        for (_, summary) in self.parts.values().filter(|(span, _)| periods.covers(*span)) {
+            total.merge(summary);
+        }
+        total
+    }
+
+    /// Merges the chart `series` into `bars`, which run from its oldest bar to the one that contains
+    /// `now`.
+    pub fn merge_chart(&self, series: Series, now: Wall, bars: &mut [QualitySummary]) {
+        let Some(index) = Series::CHARTS.iter().position(|chart| *chart == series) else { return };
+        let oldest = series.begins(now).0 / series.size().0;
+        for (number, bar) in (oldest..).zip(bars) {
+            if let Some(summary) = self.charts[index].get(&number) {
+                bar.merge(summary);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: u64 = 100 * 86_400_000;
+
+    fn minute(number: u64) -> Wall {
+        Wall(START + number * 60_000)
+    }
+
+    /// Returns the statistics of two hours, of which the second lost half of its packets.
+    fn two_hours() -> LineStats {
+        let window = Span { from: minute(0), until: minute(120) };
+        let mut stats = LineStats::default();
+        for number in 1..=120 {
+            let lost = if number > 60 { 5 } else { 0 };
+            let quality = LineQuality { ms: 60_000, sent: 10, lost, ..LineQuality::default() };
+            stats.add(&quality, minute(number), window, minute(number));
+        }
+        stats
+    }
+
+    #[test]
+    fn a_total_covers_only_the_given_periods() {
+        for (from, until, loss) in [(0, 120, Some(2_500)), (60, 120, Some(5_000)), (130, 140, None)]
+        {
+            let periods = Spans::new(vec![Span { from: minute(from), until: minute(until) }]);
+            assert_eq!(two_hours().total(&periods).loss().hundredths(), loss, "{from}");
+        }
+    }
+
+    #[test]
+    fn a_record_fills_all_the_bars_that_it_covers() {
+        let stats = two_hours();
+        let mut bars = vec![QualitySummary::default(); Series::LastHour.size().1];
+        stats.merge_chart(Series::LastHour, minute(120), &mut bars);
+        assert_eq!(bars.pop().unwrap().loss().hundredths(), None);
+        assert!(bars.iter().all(|bar| bar.loss().hundredths() == Some(5_000)));
+        assert!(stats.charts[0].len() <= Series::LastHour.size().1);
+    }
+}
