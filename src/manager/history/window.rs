@@ -65,7 +65,15 @@ impl Outage {
     /// Returns the outage under the name `target`, without its cause and its agents.
     pub(crate) fn anonymous(&self, target: &Name) -> Outage {
         let Outage { from, until, ms, .. } = *self;
-        Outage { target: target.clone(), from, until, ms, cause: None, agents: Vec::new(), traces: Vec::new() }
+        Outage {
+            target: target.clone(),
+            from,
+            until,
+            ms,
+            cause: None,
+            agents: Vec::new(),
+            traces: Vec::new(),
+        }
     }
 
     /// Returns the hops that replied on the way to the target, or none if it wasn't traced.
@@ -745,7 +753,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// manager's own network explains it.
     fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
         let mut context = self.connections.get(agent).cloned().unwrap_or_default();
-        context.line_rules = self.scope.catalogue.line_rules(agent);
+        context.main_line = self.scope.catalogue.main_line(agent);
         if let Some(agent_no) = self.agent_no(agent) {
             self.timelines.add_anchors(&self.layout, agent_no, &mut context);
         }

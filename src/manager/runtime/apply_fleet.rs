@@ -70,6 +70,11 @@ impl Core {
         for (name, link) in links {
             link.set_targets(self.configuration_of(fleet, name));
         }
+        for agent in &fleet.agents {
+            if let Some(link) = links.get(&agent.name) {
+                link.set_loss_threshold(agent.loss_threshold());
+            }
+        }
         for outcome in
             [self.receivers.set_rules(self, fleet), self.exports.set_rules(self, &fleet.export)]
         {

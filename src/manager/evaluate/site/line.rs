@@ -13,7 +13,6 @@ use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::units::Cidr;
 use crate::manager::evaluate::timeline::keep_latest;
-use crate::model::config::LineRules;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
@@ -250,7 +249,11 @@ impl LineRecords {
 
     /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
     /// is degraded, the time before the loss began is left out.
-    pub fn current_quality(&self, unfinished: Option<LineQuality>, now: Wall) -> QualitySummary {
+    pub(super) fn current_quality(
+        &self,
+        unfinished: Option<LineQuality>,
+        now: Wall,
+    ) -> QualitySummary {
         let from = now.before(RECENT).max(self.degraded_since().unwrap_or_default());
         let recorded = self.recent.iter().filter(|(at, _)| *at > from);
         let mut summary = QualitySummary::default();
@@ -281,11 +284,12 @@ impl LineRecords {
 /// has served the site. A time without any usable address neither starts nor ends a period.
 pub(super) fn backup_periods<'l>(
     lines: impl Iterator<Item = &'l LineRecords>,
-    rules: &Versioned<LineRules>,
+    networks: &Versioned<Vec<Cidr>>,
 ) -> Vec<Span> {
     let mut changes: Vec<_> = lines.flat_map(|line| &line.addresses).collect();
     changes.sort_by_key(|(at, _)| *at);
-    let mut times: Vec<Wall> = changes.iter().map(|(at, _)| *at).chain(rules.changes()).collect();
+    let mut times: Vec<Wall> =
+        changes.iter().map(|(at, _)| *at).chain(networks.changes()).collect();
     times.sort_unstable();
 
     let mut periods = Vec::new();
@@ -293,7 +297,7 @@ pub(super) fn backup_periods<'l>(
     for at in times {
         let known_count = changes.partition_point(|(from, _)| *from <= at);
         let Some((_, addresses)) = changes[..known_count].last() else { continue };
-        let main_line = &rules.at(at).main_line;
+        let main_line = networks.at(at);
         match is_backup(main_line, addresses) {
             Some(true) => since = since.or(Some(at)),
             None if !main_line.is_empty() => {}
@@ -341,9 +345,8 @@ mod tests {
         LineAddresses { provider: provider.parse().ok(), public: public.parse().ok(), lan: None }
     }
 
-    fn main_line(networks: &str) -> LineRules {
-        let main_line = networks.split_whitespace().map(|net| net.parse().unwrap()).collect();
-        LineRules { main_line, loss: None }
+    fn main_line(networks: &str) -> Vec<Cidr> {
+        networks.split_whitespace().map(|net| net.parse().unwrap()).collect()
     }
 
     /// Each letter is a minute: `u` ends with a good record, `d` with one that has been degraded
@@ -412,7 +415,7 @@ mod tests {
             ("203.0.113.0/24", "", "2001:db8::1", None),
             ("203.0.113.0/24 2001:db8:1::/48", "", "2001:db8::1", Some(true)),
         ] {
-            let found = is_backup(&main_line(networks).main_line, &addresses(provider, public));
+            let found = is_backup(&main_line(networks), &addresses(provider, public));
             assert_eq!(found, expected, "{networks}: {provider} {public}");
         }
     }

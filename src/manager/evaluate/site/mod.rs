@@ -26,9 +26,9 @@ use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
+use crate::base::units::Cidr;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
-use crate::model::config::LineRules;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{PathEvidence, Versioned, Wall};
@@ -148,7 +148,8 @@ pub(crate) struct SiteContext {
     pub anchored: Vec<Span>,
     /// The periods in which all targets that test the agent's uplink were down.
     pub anchors_down: Vec<Span>,
-    pub line_rules: Versioned<LineRules>,
+    /// The networks of the main line over time.
+    pub main_line: Versioned<Vec<Cidr>>,
 }
 
 impl SiteContext {
@@ -220,7 +221,7 @@ impl SiteTimeline {
             running,
             outages: absorb_short(resolve_overlaps(outages)),
             degraded: Spans::new(degraded.collect()).into(),
-            backup: line::backup_periods(lines.clone(), &context.line_rules),
+            backup: line::backup_periods(lines.clone(), &context.main_line),
             traces: lines.flat_map(|line| line.traces.iter().cloned()).collect(),
         }
     }

@@ -9,11 +9,10 @@ use crate::model::Name;
 use crate::model::config::NAMES_MAX;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
+use crate::model::line::LossThreshold;
 
 /// The name of the agent that is built into the manager.
 pub const BUILT_IN: &str = "local";
-/// The packet loss, in percent, at which a line is degraded unless `line_loss` is set.
-const LINE_LOSS_DEFAULT: u32 = 10;
 const OUTAGE_AFTER_MAX: Duration = Duration::from_secs(7 * 86_400);
 /// Maximum number of networks in `main_line`. A large provider assigns addresses from dozens.
 const MAIN_LINE_MAX: usize = 256;
@@ -50,26 +49,12 @@ pub struct FleetAgent {
     pub(crate) is_implied: bool,
     /// The shortest outage of the site that is announced.
     pub(crate) outage_after: Option<Duration>,
-    pub(crate) line: LineRules,
+    /// The percentage of lost packets at which the line is degraded.
+    pub(crate) line_loss: Option<u32>,
+    /// The networks of the main line. If there are none, no line counts as the backup.
+    pub(crate) main_line: Vec<Cidr>,
     /// What the operator needs in an outage, such as the provider's phone number.
     pub(crate) note: Option<String>,
-}
-
-/// The settings by which a site's line is evaluated.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct LineRules {
-    /// The `line_loss` key, as written.
-    pub loss: Option<u32>,
-    /// The networks of the main line. If there are none, no line counts as the backup.
-    pub main_line: Vec<Cidr>,
-}
-
-impl LineRules {
-    /// Returns the percentage of lost packets at which the line is degraded, or `None` if it never
-    /// is.
-    pub fn degraded_percent(&self) -> Option<u32> {
-        Some(self.loss.unwrap_or(LINE_LOSS_DEFAULT)).filter(|percent| *percent > 0)
-    }
 }
 
 /// Whether an agent on a non-loopback address must have a key.
@@ -108,6 +93,12 @@ impl FleetAgent {
         self.key_file = None;
     }
 
+    /// Returns the packet loss at which the agent's line is degraded.
+    pub(crate) fn loss_threshold(&self) -> LossThreshold {
+        let per_mille = self.line_loss.map(|percent| u64::from(percent) * 10);
+        per_mille.map_or(LossThreshold::default(), |per_mille| LossThreshold { per_mille })
+    }
+
     pub fn is_built_in(&self) -> bool {
         self.contact == Contact::BuiltIn
     }
@@ -142,12 +133,11 @@ impl Entry for FleetAgent {
         keys.describe("the shortest outage of the site that is announced");
         keys.duration("outage_after", &mut self.outage_after, Duration::ZERO..=OUTAGE_AFTER_MAX);
         keys.describe("the percentage of lost packets at which the line is degraded; by default 10, and 0 means never");
-        keys.number("line_loss", &mut self.line.loss, 0..=100);
+        keys.number("line_loss", &mut self.line_loss, 0..=100);
         keys.describe(
             "the networks of the main line; outside them, the site is on its backup line",
         );
-        let networks = &mut self.line.main_line;
-        keys.string_list("main_line", networks, MAIN_LINE_MAX, "a network in quotes");
+        keys.string_list("main_line", &mut self.main_line, MAIN_LINE_MAX, "a network in quotes");
         keys.describe("shown with the site and in its alerts: provider, circuit, phone number");
         keys.validated_string("note", &mut self.note, "text in quotes", check_note);
         keys.comment(&mut self.comment);
@@ -187,8 +177,8 @@ mod tests {
         let fleet = parse_fleet(fleet_with(keys).as_bytes(), KeyRule::Waived).unwrap();
         let agent = &fleet.agents[0];
         assert_eq!(agent.outage_after.map(|after| after.as_secs()), Some(120));
-        assert_eq!(agent.line.degraded_percent(), None);
-        assert!(agent.line.main_line[0].contains("203.0.113.9".parse().unwrap()));
+        assert_eq!(agent.loss_threshold().per_mille, 0);
+        assert!(agent.main_line[0].contains("203.0.113.9".parse().unwrap()));
         assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
     }
 

@@ -38,7 +38,6 @@ mod targets;
 mod validate;
 mod zones;
 
-pub(crate) use agents::LineRules;
 pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
 pub use catalogue::Catalogue;
 pub(crate) use catalogue::{

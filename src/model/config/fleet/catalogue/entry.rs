@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::base::crypto::sha256;
 use crate::base::json::{self, Field, Member, Object, Value, read_member, text_fields};
-use crate::base::units::HostPort;
-use crate::model::config::{LineRules, Settings};
+use crate::base::units::{Cidr, HostPort};
+use crate::model::config::Settings;
 use crate::model::maintenance::{Maintenance, Span, Zone};
 use crate::model::{DownWhen, Name, Wall, Want, micros};
 
@@ -97,7 +97,7 @@ pub(super) struct Membership {
     /// Whether this is the manager's built-in agent, added implicitly rather than enabled in the
     /// fleet file. Such an agent doesn't probe the targets that are assigned to "all agents".
     pub is_implied: bool,
-    pub line: LineRules,
+    pub main_line: Vec<Cidr>,
 }
 
 /// What the catalogue records about a target.
@@ -244,13 +244,12 @@ impl Change {
             Change::GroupRenamed { from, to } => {
                 o.str("entry", "group renamed").field("name", from).field("to", to)
             }
-            Change::Agent(name, Membership { anchors, is_implied, line }) => {
+            Change::Agent(name, Membership { anchors, is_implied, main_line }) => {
                 o.str("entry", "agent").field("name", name).field("anchors", anchors);
-                if !line.main_line.is_empty() {
-                    o.field("main_line", &line.main_line);
+                if !main_line.is_empty() {
+                    o.field("main_line", main_line);
                 }
                 o.field("implied", &is_implied.then_some(true))
-                    .field("line_loss", &line.loss.map(u64::from))
             }
             Change::AgentLeft(name) => o.str("entry", "agent left").field("name", name),
             Change::Window(number, window) => {
@@ -288,11 +287,8 @@ impl Change {
             "agent" => {
                 let anchors = read_member(members, "anchors")?;
                 let is_implied = read_or(members, "implied", false)?;
-                let line = LineRules {
-                    loss: read_count(members, "line_loss")?,
-                    main_line: read_or(members, "main_line", Vec::new())?,
-                };
-                let membership = Membership { anchors, is_implied, line };
+                let main_line = read_or(members, "main_line", Vec::new())?;
+                let membership = Membership { anchors, is_implied, main_line };
                 Change::Agent(read_member(members, "name")?, membership)
             }
             "agent left" => Change::AgentLeft(read_member(members, "name")?),

@@ -25,8 +25,9 @@ mod windows;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::{Fleet, LineRules, Selection, Settings};
+use super::{Fleet, Selection, Settings};
 use crate::base::text::replace_words;
+use crate::base::units::Cidr;
 use crate::model::maintenance::{Pattern, Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Name, Versioned, Wall};
@@ -266,13 +267,13 @@ impl Catalogue {
         all
     }
 
-    /// Returns the rules that have applied to an agent's line over time.
-    pub(crate) fn line_rules(&self, agent: &Name) -> Versioned<LineRules> {
+    /// Returns the networks of an agent's main line over time.
+    pub(crate) fn main_line(&self, agent: &Name) -> Versioned<Vec<Cidr>> {
         let mut earlier = Vec::new();
-        let mut current = LineRules::default();
+        let mut current = Vec::new();
         for (span, member) in self.presence(agent) {
-            if member.line != current {
-                let replaced = std::mem::replace(&mut current, member.line.clone());
+            if member.main_line != current {
+                let replaced = std::mem::replace(&mut current, member.main_line.clone());
                 earlier.push((span.from, Arc::new(replaced)));
             }
         }

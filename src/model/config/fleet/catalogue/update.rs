@@ -191,7 +191,7 @@ impl Catalogue {
             let membership = Membership {
                 anchors: anchors.copied().collect(),
                 is_implied: agent.is_implied,
-                line: agent.line.clone(),
+                main_line: agent.main_line.clone(),
             };
             if unmatched.remove(&agent.name) != Some(&membership) {
                 changes.push(Change::Agent(agent.name.clone(), membership));
