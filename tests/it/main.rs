@@ -6,6 +6,8 @@ mod agent;
 mod alerts;
 mod bugs;
 mod check;
+#[cfg(unix)]
+mod ci;
 mod first;
 mod fleet;
 mod guest;

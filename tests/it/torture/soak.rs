@@ -249,5 +249,5 @@ fn random_faults_lose_no_records_and_leak_no_resources() {
     }
     println!("faults: {:?}", soak.faults);
     soak.nothing_is_lost();
-    soak.nothing_grows(seconds >= 3600);
+    soak.nothing_grows(seconds >= 3000);
 }
