@@ -417,6 +417,12 @@ impl Shared {
             }
         }
     }
+
+    /// Returns the sequence number of the last finished outage that is on disk.
+    pub(crate) fn last_saved_outage(&self) -> u64 {
+        let (_, outage) = *self.events_saved.lock().expect("saving events");
+        outage
+    }
 }
 
 /// Reads the host's wall and monotonic clocks, and the time that it has spent suspended.

@@ -1,6 +1,6 @@
 //! Simulates faults that stop agents from checking targets, and verifies that they are reported.
 //!
-//! The invariant: within [`TOLD_WITHIN`] of any combination of faults, every target is either known
+//! The invariant: within [`NOTIFIED_WITHIN`] of any combination of faults, every target is either known
 //! to be up or the receiver has been notified of the problem. No further alert follows while the
 //! faults last, and every problem is reported as resolved once they end. A run without faults sends
 //! nothing.
@@ -21,7 +21,7 @@ use crate::sys::clock::{self, simulated as time};
 use crate::sys::files::simulated as disk;
 
 /// The bound for intervals of up to 20 s and a `group_wait` of 10 s.
-const TOLD_WITHIN: Duration = Duration::from_secs(180);
+const NOTIFIED_WITHIN: Duration = Duration::from_secs(180);
 /// How long the faults continue after that, to see that no more messages come.
 const QUIET_FOR: Duration = Duration::from_secs(90);
 const ROUNDS: usize = 3;
@@ -31,7 +31,7 @@ const ROUNDS: usize = 3;
 pub enum Handicap {
     /// Its host has no file descriptors left, so it skips every probe.
     Exhausted,
-    /// Every probe fails on its own side.
+    /// Every probe fails with a local error.
     Forbidden,
     /// Its links carry greetings and keepalives, but stall at the first result.
     BlackHole,
@@ -39,7 +39,7 @@ pub enum Handicap {
 
 fn new_fleet(seed: u64) -> Fleet {
     let mut fleet = Fleet::new(seed);
-    fleet.room = u64::MAX;
+    fleet.history_limit = u64::MAX;
     let delay = Duration::from_millis(1);
     fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
     let agents: Vec<String> = (0..AGENTS)
@@ -53,25 +53,25 @@ fn new_fleet(seed: u64) -> Fleet {
         r#"{{"agents":[{}],"targets":[{targets}],"alerts":[{{"name":"log","run":["/log"],"group_wait":"10s"}}]}}"#,
         agents.join(",")
     );
-    fleet.mend_fleet();
+    fleet.repair_fleet();
     fleet
 }
 
 fn pass(fleet: &mut Fleet, time: Duration) {
-    fleet.live(clock::mono().after(time)).unwrap_or_else(|violation| panic!("{violation}"));
+    fleet.run_until(clock::mono().after(time)).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
 /// Gives most agents a fault that lasts until `until`, and may take a target down.
 fn blind(fleet: &mut Fleet, until: Mono) {
     for a in 0..AGENTS {
         let fault = fleet.dice.below(7);
-        fleet.tell(&format!("fault {fault} of agent {a}"));
+        fleet.log_event(&format!("fault {fault} of agent {a}"));
         match fault {
             0 => fleet.agents[a].handicap = Some(Handicap::Exhausted),
             1 => fleet.agents[a].handicap = Some(Handicap::Forbidden),
             2 => fleet.agents[a].handicap = Some(Handicap::BlackHole),
-            3 => fleet.agents[a].nameless_until = until,
-            4 => fleet.agents[a].silent_until = until,
+            3 => fleet.agents[a].dns_fails_until = until,
+            4 => fleet.agents[a].unresponsive_until = until,
             5 => fleet.stop_agent(a, until, false),
             _ => {}
         }
@@ -141,14 +141,14 @@ fn every_target_is_known_to_be_up_or_its_receiver_was_told_why_not() {
         let mut fleet = new_fleet(seed);
         pass(&mut fleet, Duration::from_secs(60));
         for _ in 0..ROUNDS {
-            blind(&mut fleet, clock::mono().after(TOLD_WITHIN + QUIET_FOR));
-            pass(&mut fleet, TOLD_WITHIN);
+            blind(&mut fleet, clock::mono().after(NOTIFIED_WITHIN + QUIET_FOR));
+            pass(&mut fleet, NOTIFIED_WITHIN);
             assert_all_explained(&fleet, seed);
             let count = fleet.delivered[0].len();
             pass(&mut fleet, QUIET_FOR);
             assert_eq!(fleet.delivered[0].len(), count, "seed {seed}: noise\n{}", log(&fleet));
             repair(&mut fleet);
-            pass(&mut fleet, TOLD_WITHIN);
+            pass(&mut fleet, NOTIFIED_WITHIN);
             let mut open = open_problems(&fleet.delivered[0]);
             // A target that has failed in every round counts as flapping until it is steady.
             open.retain(|_, condition| *condition != Condition::Flapping);
@@ -175,7 +175,7 @@ fn a_rehearsal_reports_the_same_unchecked_targets() {
         for agent in &mut fleet.agents {
             agent.handicap = handicap;
         }
-        pass(&mut fleet, TOLD_WITHIN);
+        pass(&mut fleet, NOTIFIED_WITHIN);
     }
     let host = &fleet.managers[0];
     host.enter();

@@ -1,8 +1,8 @@
 //! Devices that the simulated operator adds, removes, renames, swaps and moves between customers.
 //!
-//! Their names say nothing about them. Instead, each device has its own address, tag and latency, so
-//! a report shows whether a result was counted for the wrong device. They are always muted, because
-//! the checks of alerts identify a target by its name.
+//! A device's name doesn't identify it. Instead, each has its own address, tag and latency, so a
+//! report shows whether a result was counted for the wrong device. Devices are always muted,
+//! because the alert checks identify a target by its name.
 
 use std::time::Duration;
 

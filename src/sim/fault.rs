@@ -9,25 +9,25 @@ use crate::model::Mono;
 use crate::sys::clock;
 use crate::sys::files::simulated::{self as disk, Failing};
 
-/// Longest pause between two faults in a storm.
-const REST_MAX_S: u64 = 40;
-/// Longest time that something stays down or broken.
-const AWAY_MAX_S: u64 = 90;
-/// Longest sync of a slow disk.
+/// Maximum time between two faults in a storm.
+const FAULT_INTERVAL_MAX_S: u64 = 40;
+/// Maximum duration of a fault.
+const FAULT_DURATION_MAX_S: u64 = 90;
+/// Maximum duration of an fsync on a slow disk.
 const SYNC_MAX_MS: u64 = 10_000;
-/// How many starts in a row end in a crash. One of these is chosen each time.
+/// The possible lengths of a crash loop.
 const CRASHES: [u64; 8] = [3, 3, 3, 3, 3, 30, 30, 150];
-/// Longest time from a start to the crash.
+/// Maximum time from a start to the next crash.
 const CRASHES_WITHIN_MS: u64 = 200;
 
 /// An agent that crashes soon after each start.
 #[derive(Debug, Clone, Copy)]
 pub struct Crashes {
-    /// The agent's number.
+    /// The agent's index.
     of: usize,
-    /// How many more starts end in a crash.
+    /// The number of crashes that remain.
     left: u64,
-    /// When the next crash comes.
+    /// The time of the next crash.
     pub at: Mono,
 }
 
@@ -48,25 +48,25 @@ enum Fault {
     HalfOpen,
     /// Everything on a connection is delayed.
     Stall,
-    /// No target answers an agent, for seconds or for hours. Its managers may be away, too.
+    /// No target responds to an agent, for seconds or hours. Its managers may be unreachable too.
     LoseNetwork,
-    /// No name server answers an agent. So it can't find some of its targets.
+    /// No name server responds to an agent, so it can't resolve some of its targets.
     LoseNames,
     SetClock,
-    /// From now on, a clock is corrected every minute.
+    /// An agent's clock is stepped slightly every minute from now on.
     CorrectClock,
-    /// A host starts without a clock and without a link, and later again with both.
+    /// A host boots without a clock or a link, and later reboots with both.
     NoClock,
     SetClockOfManager,
     ChangeFleet,
-    /// Half of the fleet file is missing.
+    /// The fleet file is truncated.
     BreakFleet,
     /// A target goes down, or comes up again.
     FlipTarget,
     /// The agent's directory is backed up, or restored from a backup.
     RollBackAgent,
-    /// The agent's machine is put back to a snapshot with its memory.
-    PutBackAgent,
+    /// The agent's machine is restored from a snapshot that includes its memory.
+    RestoreSnapshotOfAgent,
     RollBackManager,
     LoseFileOfManager,
     LoseFileOfAgent,
@@ -76,7 +76,7 @@ enum Fault {
     HostileManager,
 }
 
-/// One of these is chosen each time. Those that are listed more often happen more often.
+/// The faults to choose from. Repeated entries are more likely.
 const FAULTS: [Fault; 37] = [
     Fault::KillAgent,
     Fault::KillAgent,
@@ -107,8 +107,8 @@ const FAULTS: [Fault; 37] = [
     Fault::FlipTarget,
     Fault::FlipTarget,
     Fault::RollBackAgent,
-    Fault::PutBackAgent,
-    Fault::PutBackAgent,
+    Fault::RestoreSnapshotOfAgent,
+    Fault::RestoreSnapshotOfAgent,
     Fault::RollBackManager,
     Fault::LoseFileOfManager,
     Fault::LoseFileOfAgent,
@@ -118,14 +118,14 @@ const FAULTS: [Fault; 37] = [
 ];
 
 impl Fleet {
-    /// When the next fault comes.
+    /// Chooses the time of the next fault.
     pub fn next_fault_at(&mut self) -> Mono {
-        let rest = self.dice.below(1000 * REST_MAX_S);
+        let rest = self.dice.below(1000 * FAULT_INTERVAL_MAX_S);
         clock::mono().after(Duration::from_millis(rest))
     }
 
     fn later(&mut self) -> Mono {
-        let away = self.dice.below(1000 * AWAY_MAX_S);
+        let away = self.dice.below(1000 * FAULT_DURATION_MAX_S);
         clock::mono().after(Duration::from_millis(away))
     }
 
@@ -134,9 +134,8 @@ impl Fleet {
         (operations, *self.dice.one_of(&[Failing::Full, Failing::Taken, Failing::Broken]))
     }
 
-    /// Whether a fault must not happen now. Records may be lost in one case (see
-    /// docs/inside/reliability.md): a sync fails, the program is killed before it can write them again,
-    /// and then the power is cut. So a program is not killed after a failed sync.
+    /// Returns whether to skip a fault. A program is not stopped after a failed fsync, because a
+    /// power cut could then lose records, as docs/inside/reliability.md describes.
     fn is_spared(&self, fault: Fault, a: usize, m: usize) -> bool {
         match fault {
             Fault::KillManager | Fault::CutPowerOfManager | Fault::RollBackManager => {
@@ -149,7 +148,7 @@ impl Fleet {
         }
     }
 
-    /// Makes a random fault happen.
+    /// Injects a random fault.
     pub fn fault(&mut self) {
         let fault = *self.dice.one_of(&FAULTS);
         let a = self.dice.below(self.agents.len() as u64) as usize;
@@ -159,7 +158,7 @@ impl Fleet {
             return;
         }
         self.faults += 1;
-        self.tell(&format!("{fault:?} agent {a} manager {m}"));
+        self.log_event(&format!("{fault:?} agent {a} manager {m}"));
         match fault {
             Fault::KillAgent => self.stop_agent(a, later, false),
             Fault::CutPowerOfAgent => self.stop_agent(a, later, true),
@@ -182,14 +181,13 @@ impl Fleet {
             }
             Fault::FailDiskOfManager => {
                 let mut after = self.failing();
-                // On a full disk, retention can note what it deletes only afterwards. If the disk
-                // broke in between, and the program were killed, the note would be lost. So with
-                // little room the disk only fills up.
-                if self.room < u64::MAX && after.1 == Failing::Broken {
+                // On a full disk, retention can record a deletion only afterwards. That record
+                // would be lost if the disk broke in between and the manager were killed, so the
+                // disk of a manager that is short of space only fills up.
+                if self.history_limit < u64::MAX && after.1 == Failing::Broken {
                     after.1 = Failing::Full;
                 }
                 self.managers[m].fail_disk(after, later);
-                self.truth.disk_failed(m);
             }
             Fault::Cut => self.cut(a, m, later, true, true),
             Fault::HalfOpen => {
@@ -198,7 +196,7 @@ impl Fleet {
             }
             Fault::Stall => self.wires[a][m].stall(later),
             Fault::LoseNetwork => self.lose_network(a, later),
-            Fault::LoseNames => self.agents[a].nameless_until = later,
+            Fault::LoseNames => self.agents[a].dns_fails_until = later,
             Fault::SetClock => self.set_clock(a),
             Fault::CorrectClock => self.agents[a].corrected_at = Some(clock::mono()),
             Fault::NoClock => self.lose_clock(a, later),
@@ -207,7 +205,7 @@ impl Fleet {
             Fault::BreakFleet => self.break_fleet(),
             Fault::FlipTarget => _ = self.flip_target(),
             Fault::RollBackAgent => self.roll_back_agent(a, later),
-            Fault::PutBackAgent => self.put_back(a, m, later),
+            Fault::RestoreSnapshotOfAgent => self.restore_snapshot(a, m, later),
             Fault::RollBackManager => self.roll_back_manager(m, later),
             Fault::LoseFileOfManager => self.lose_file(m),
             Fault::LoseFileOfAgent => self.lose_file_of_agent(a),
@@ -231,8 +229,8 @@ impl Fleet {
         }
     }
 
-    /// Breaks a connection until `until`. A side that does not notice this goes on until the
-    /// silence has lasted too long.
+    /// Breaks a connection until `until`. A side that doesn't notice continues until its idle
+    /// timeout.
     pub fn cut(
         &mut self,
         a: usize,
@@ -253,16 +251,16 @@ impl Fleet {
         }
     }
 
-    /// No target answers agent `a`, until `later` or until the next calm. While several agents have no
-    /// network, the targets themselves seem to be down. So only one has none.
+    /// Makes all targets unresponsive to agent `a`, until `later` or the next calm. Only one agent
+    /// at a time loses its network, because the targets would otherwise appear to be down.
     pub fn lose_network(&mut self, a: usize, later: Mono) {
         let now = clock::mono();
-        let is_lost = self.agents.iter().any(|agent| agent.silent_until > now);
+        let is_lost = self.agents.iter().any(|agent| agent.unresponsive_until > now);
         if is_lost {
             return;
         }
         let until = *self.dice.one_of(&[later, Mono(u64::MAX)]);
-        self.agents[a].silent_until = until;
+        self.agents[a].unresponsive_until = until;
         if self.dice.once_in(2) {
             (0..self.managers.len()).for_each(|m| self.cut(a, m, until, true, true));
         }
@@ -273,12 +271,12 @@ impl Fleet {
         let hour = 3_600_000;
         let step: i64 = *self.dice.one_of(&[hour, -hour, 700, -700]);
         self.agents[a].enter();
-        // No clock stands before 1970.
+        // A clock can't be set to before 1970.
         let can_go_back = clock::wall().0 > hour.unsigned_abs();
         self.agents[a].wall_at_zero += if can_go_back { step } else { step.abs() };
     }
 
-    /// Starts an agent's host in 1970, without a link until `later`.
+    /// Reboots an agent's host with its clock in 1970, and without a link until `later`.
     fn lose_clock(&mut self, a: usize, later: Mono) {
         let now = clock::mono();
         self.stop_agent(a, now, true);
@@ -289,18 +287,19 @@ impl Fleet {
         }
     }
 
-    /// Gives the agent's host its clock back, and corrects clocks.
-    pub fn mind_clock(&mut self, a: usize, has_to: bool) {
+    /// Applies the periodic clock step of agent `a`'s host. If the host has no clock, reboots it
+    /// with the correct time once that is due, or at once if `force` is set.
+    pub fn update_clock(&mut self, a: usize, force: bool) {
         let now = clock::mono();
         let host = &mut self.agents[a];
         if host.corrected_at.is_some_and(|at| at <= now) {
             host.corrected_at = Some(now.after(Duration::from_secs(60)));
             host.wall_at_zero += if now.0 / 60_000_000 % 2 == 0 { 700 } else { -700 };
         }
-        if !host.clock_back_at.is_some_and(|at| at <= now || has_to) {
+        if !host.clock_back_at.is_some_and(|at| at <= now || force) {
             return;
         }
-        // As in `fault`: records could be lost.
+        // Stopping now could lose records; see `is_spared`.
         if host.has_lost() {
             host.clock_back_at = Some(now.after(Duration::from_secs(1)));
             return;
@@ -310,7 +309,7 @@ impl Fleet {
         self.stop_agent(a, now, true);
     }
 
-    /// Sets a manager's wall clock to a wrong time, or to the right one.
+    /// Sets a manager's wall clock to a random time, which may be the correct one.
     fn set_clock_of_manager(&mut self, m: usize) {
         let day = 86_400_000;
         let off = *self.dice.one_of(&[0, 0, 10_000, 40 * day, -day]);
@@ -334,7 +333,7 @@ impl Fleet {
         }
     }
 
-    /// The same for a manager.
+    /// Stops a manager, and backs up its directory or restores the last backup.
     fn roll_back_manager(&mut self, m: usize, later: Mono) {
         self.stop_manager(m, later, true);
         let host = &self.managers[m];
@@ -349,7 +348,7 @@ impl Fleet {
         }
     }
 
-    /// Removes a file of a manager's histories, whether the manager runs or not.
+    /// Removes a history file of a manager, which may be running.
     fn lose_file(&mut self, m: usize) {
         let dir = self.managers[m].dir.clone();
         if let Some(file) = self.segment_in(&dir.join("history")) {
@@ -368,11 +367,11 @@ impl Fleet {
                 1 => disk.damage(&file, false),
                 _ => disk.lose(&file),
             });
-            self.truth.agent_robbed(a);
+            self.truth.spool_damaged(a);
         }
     }
 
-    /// A random segment below `dir`.
+    /// Chooses a random segment below `dir`.
     fn segment_in(&mut self, dir: &Path) -> Option<PathBuf> {
         let files = disk::with(|disk| disk.files(dir)).unwrap_or_default();
         let files = files.into_iter().map(|(path, _)| path);
@@ -380,13 +379,13 @@ impl Fleet {
         (!files.is_empty()).then(|| self.dice.one_of(&files).clone())
     }
 
-    /// Kills the agent that crashes soon after each start, if it is time.
+    /// Kills the agent that is in a crash loop, if its next crash is due.
     pub fn crash(&mut self) {
         let now = clock::mono();
         let Some(Crashes { of, left, .. }) = self.crashes.take_if(|c| c.at <= now) else {
             return;
         };
-        // As in `fault`: records could be lost.
+        // Stopping now could lose records; see `is_spared`.
         if self.agents[of].has_lost() {
             return;
         }

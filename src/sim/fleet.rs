@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::Run;
 use super::blinded::Handicap;
-use super::check::{Fate, Truth, Violation};
+use super::check::{Delivery, Truth, Violation};
 use super::devices::{self, is_device};
 use super::extremes::{self, HOSTILE};
 use super::fault::Crashes;
@@ -27,48 +27,50 @@ use crate::sys::files;
 
 pub const AGENTS: usize = 3;
 pub const TARGETS: usize = 5;
-/// Longest storm between two calms, in seconds.
+/// Maximum duration of a storm, in seconds.
 const STORM_MAX_S: u64 = 400;
 /// In a calm, the fleet has to recover within this time.
 const CALM_WITHIN: Duration = Duration::from_secs(240);
-/// A manager tries a receiver of alerts again within this time.
+/// A manager must retry a failing receiver within this time.
 const TRIED_WITHIN: Duration = Duration::from_secs(310);
-/// How long a calm lasts after that, so that all alerts are delivered.
-const CALM_LASTS: Duration = Duration::from_secs(90);
-/// The limit of all histories in runs where managers have little room, in bytes.
-const ROOM_MIN: u64 = 128 * 1024;
-/// Pause before a program that could not start is started again.
-const START_AGAIN: Duration = Duration::from_secs(5);
+/// After its disk is repaired, a manager must save the state of its alerts within this time.
+const SAVED_WITHIN: Duration = Duration::from_secs(10);
+/// How long a calm continues after the recovery, so that all alerts are delivered.
+const CALM_DURATION: Duration = Duration::from_secs(90);
+/// The history limit in runs where managers are short of space, in bytes.
+const SMALL_HISTORY_LIMIT: u64 = 128 * 1024;
+/// The delay before restarting a program that failed to start.
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 /// How many lines of the log are shown with a violation.
 const LOG_MAX: usize = 200;
 
-/// See the module text.
+/// The hosts and connections of one simulated run.
 pub struct Fleet {
     pub dice: SeededRng,
     pub operator: Operator,
     pub agents: Vec<Host<SimAgent>>,
     pub managers: Vec<Host<SimManager>>,
-    /// By agent, then by manager.
+    /// The connections, indexed by agent and then by manager.
     pub wires: Vec<Vec<Wire>>,
     pub spool_limit: u64,
-    /// One more agent, which sends extreme values.
+    /// An additional agent that sends extreme values.
     pub hostile: extremes::Agent,
     pub truth: Truth,
     pub faults: u64,
     fault_at: Option<Mono>,
     pub crashes: Option<Crashes>,
-    receivers_away_until: Mono,
-    /// Of all connections, if they are not to differ.
+    receivers_down_until: Mono,
+    /// The quality of all connections, or `None` to choose one at random for each.
     pub quality: Option<Quality>,
-    /// What the receiver of each manager got.
+    /// The messages that each manager's receiver has received.
     pub delivered: Vec<Vec<Notification>>,
-    /// The limit of all histories of a manager, in bytes.
-    pub room: u64,
+    /// Each manager's history limit, in bytes.
+    pub history_limit: u64,
     trace: Vec<u8>,
     hash: u64,
     log: Vec<String>,
     /// Whether to print everything that happens.
-    loud: bool,
+    verbose: bool,
 }
 
 fn fails_to_notify(host: &Host<SimManager>) -> bool {
@@ -76,7 +78,7 @@ fn fails_to_notify(host: &Host<SimManager>) -> bool {
 }
 
 impl Fleet {
-    /// A fleet in which no program has started yet.
+    /// Creates a fleet in which no program has started yet.
     pub fn new(seed: u64) -> Fleet {
         let mut dice = SeededRng::new(seed ^ 0x5eed);
         time::set_mono(Mono(1_000_000));
@@ -89,9 +91,9 @@ impl Fleet {
         }
         let managers: Vec<Host<SimManager>> =
             (0..managers).map(|m| Host::new(&format!("manager-{m}"))).collect();
-        // With the small limit, agents have to summarise results, and drop some.
+        // The small limit forces agents to summarise results and drop some.
         let limit = *dice.one_of(&[64 << 20, 20 * 1024]);
-        let room = *dice.one_of(&[u64::MAX, u64::MAX, ROOM_MIN]);
+        let history_limit = *dice.one_of(&[u64::MAX, u64::MAX, SMALL_HISTORY_LIMIT]);
         let wires = (0..AGENTS).map(|_| managers.iter().map(|_| Wire::new()).collect()).collect();
         let mut fleet = Fleet {
             truth: Truth::new(AGENTS, managers.len(), TARGETS, limit < 1 << 20),
@@ -107,25 +109,25 @@ impl Fleet {
             faults: 0,
             fault_at: None,
             crashes: None,
-            receivers_away_until: Mono(0),
-            room,
+            receivers_down_until: Mono(0),
+            history_limit,
             trace: Vec::new(),
             hash: 0,
             log: Vec::new(),
-            loud: super::setting("TCPMON_TELL", 0) > 0,
+            verbose: super::setting("TCPMON_TELL", 0) > 0,
         };
         fleet.change_fleet();
         fleet
     }
 
-    /// Logs what happens. It becomes part of the trace, and is shown with a violation.
-    pub fn tell(&mut self, text: &str) {
+    /// Logs an event. It becomes part of the trace, and is shown with a violation.
+    pub fn log_event(&mut self, text: &str) {
         let now = clock::mono().0 as f64 / 1e6;
         self.trace.extend_from_slice(text.as_bytes());
         if self.log.len() >= LOG_MAX {
             self.log.remove(0);
         }
-        if self.loud {
+        if self.verbose {
             eprintln!("{now:.3} {text}");
         }
         self.log.push(format!("{now:.3} {text}"));
@@ -137,11 +139,11 @@ impl Fleet {
 
     /// Runs the fleet with faults, for a random time.
     pub fn storm(&mut self) -> Result<(), Violation> {
-        self.tell("storm");
+        self.log_event("storm");
         let lasts = Duration::from_secs(1 + self.dice.below(STORM_MAX_S));
         let end = clock::mono().after(lasts);
         self.fault_at = Some(self.next_fault_at());
-        self.live(end)?;
+        self.run_until(end)?;
         self.fault_at = None;
         self.crashes = None;
         Ok(())
@@ -149,46 +151,46 @@ impl Fleet {
 
     /// Repairs everything, waits until the fleet has recovered, and checks it.
     pub fn calm(&mut self) -> Result<(), Violation> {
-        self.tell("calm");
+        self.log_event("calm");
         let now = clock::mono();
         for a in 0..self.agents.len() {
-            self.agents[a].mend_disk();
-            self.mind_clock(a, true);
+            self.agents[a].repair_disk();
+            self.update_clock(a, true);
             self.agents[a].start_at = now;
-            self.agents[a].silent_until = now;
-            self.agents[a].nameless_until = now;
+            self.agents[a].unresponsive_until = now;
+            self.agents[a].dns_fails_until = now;
         }
         for m in 0..self.managers.len() {
-            self.managers[m].mend_disk();
+            self.managers[m].repair_disk();
             self.managers[m].start_at = now;
         }
         for wire in self.wires.iter_mut().flatten() {
             wire.dead_until = wire.dead_until.min(now);
             wire.dial_at = wire.dial_at.min(now);
         }
-        self.mend_fleet();
+        self.repair_fleet();
         let until = now.after(CALM_WITHIN);
-        while !self.in_order() {
+        while !self.has_recovered() {
             if clock::mono() >= until {
-                let text = self.disorder();
+                let text = self.describe_recovery();
                 return Err(self.violation(text));
             }
-            self.live(clock::mono().after(Duration::from_secs(1)))?;
+            self.run_until(clock::mono().after(Duration::from_secs(1)))?;
         }
-        self.agents.iter_mut().for_each(|agent| agent.silent_until = Mono(0));
-        // If a receiver was away, it may take minutes until its manager tries it again.
+        self.agents.iter_mut().for_each(|agent| agent.unresponsive_until = Mono(0));
+        // After a receiver was unreachable, its manager may back off for minutes.
         let until = clock::mono().after(TRIED_WITHIN);
         while clock::mono() < until && self.managers.iter().any(fails_to_notify) {
-            self.live(clock::mono().after(Duration::from_secs(1)))?;
+            self.run_until(clock::mono().after(Duration::from_secs(1)))?;
         }
-        self.live(clock::mono().after(CALM_LASTS))?;
-        let found = self.look_at_calm();
+        self.run_until(clock::mono().after(CALM_DURATION))?;
+        let found = self.check_calm();
         found.map_err(|text| self.violation(text))
     }
 
     /// Ends the run, and checks all histories.
     pub fn finish(mut self) -> Result<Run, Violation> {
-        let found = self.look_at_end();
+        let found = self.check_final_state();
         let records = found.map_err(|text| self.violation(text))?;
         self.fold();
         Ok(Run { trace: self.hash, records, faults: self.faults })
@@ -202,8 +204,8 @@ impl Fleet {
         self.trace.clear();
     }
 
-    /// Lets time pass until `end`.
-    pub fn live(&mut self, end: Mono) -> Result<(), Violation> {
+    /// Runs the simulation until `end`.
+    pub fn run_until(&mut self, end: Mono) -> Result<(), Violation> {
         loop {
             let next = self.next_at().max(clock::mono());
             if next > end {
@@ -214,7 +216,7 @@ impl Fleet {
             let done = self.step();
             done.map_err(|text| self.violation(text))?;
             for line in time::logged() {
-                self.tell(&line);
+                self.log_event(&line);
             }
             if self.trace.len() > 64 * 1024 {
                 self.fold();
@@ -222,7 +224,7 @@ impl Fleet {
         }
     }
 
-    /// When something is due next.
+    /// Returns the earliest deadline of any program, connection or fault.
     fn next_at(&self) -> Mono {
         let agents = self.agents.iter().map(|host| match &host.program {
             Some(agent) => agent.next_at().unwrap_or(Mono(u64::MAX)),
@@ -242,28 +244,28 @@ impl Fleet {
         all.chain(self.fault_at).chain(crash).min().unwrap_or(Mono(0))
     }
 
-    /// Does everything that is due now.
+    /// Runs all work that is due.
     fn step(&mut self) -> Result<(), String> {
         let now = clock::mono();
         if self.fault_at.is_some_and(|at| at <= now) {
-            self.look_at_agents()?;
-            self.look_at_sending()?;
-            self.look_at_boards()?;
+            self.check_agents()?;
+            self.check_acknowledgements()?;
+            self.check_boards()?;
             self.fault();
             self.fault_at = Some(self.next_fault_at());
         }
         self.crash();
         for a in 0..self.agents.len() {
-            self.mind_clock(a, false);
+            self.update_clock(a, false);
             if self.agents[a].disk_fails_until.is_some_and(|at| at <= now) {
-                self.agents[a].mend_disk();
+                self.agents[a].repair_disk();
             }
             self.agents[a].enter();
             self.step_agent(a)?;
         }
         for m in 0..self.managers.len() {
             if self.managers[m].disk_fails_until.is_some_and(|at| at <= now) {
-                self.managers[m].mend_disk();
+                self.managers[m].repair_disk();
             }
             self.managers[m].enter();
             self.step_manager(m)?;
@@ -282,7 +284,8 @@ impl Fleet {
         if let Some(agent) = &mut host.program {
             let (dice, up) = (&mut self.dice, &self.truth.up);
             let (times, boot, epoch) = (&mut self.truth.times, host.boot.0, agent.epoch());
-            let (silent_until, nameless_until) = (host.silent_until, host.nameless_until);
+            let (unresponsive_until, dns_fails_until) =
+                (host.unresponsive_until, host.dns_fails_until);
             agent.is_exhausted = host.handicap == Some(Handicap::Exhausted);
             let is_forbidden = host.handicap == Some(Handicap::Forbidden);
             let probe = |target: &Target| {
@@ -294,15 +297,17 @@ impl Fleet {
                 };
                 match target.address.literal() {
                     _ if is_forbidden => (Duration::ZERO, Some(FailureKind::Unsupported)),
-                    None if now < nameless_until => {
+                    None if now < dns_fails_until => {
                         (Duration::from_secs(3), Some(FailureKind::Local))
                     }
-                    _ if now < silent_until => (Duration::from_secs(3), Some(FailureKind::Timeout)),
+                    _ if now < unresponsive_until => {
+                        (Duration::from_secs(3), Some(FailureKind::Timeout))
+                    }
                     _ => found,
                 }
             };
             let results = agent.step_with_pings(probe, |ping| match ping.ttl {
-                _ if now < silent_until => HopReply::Lost,
+                _ if now < unresponsive_until => HopReply::Lost,
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
                 _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
@@ -317,12 +322,12 @@ impl Fleet {
             Ok(agent) => {
                 self.truth.agent_starts(a, agent.epoch());
                 host.program = Some(agent);
-                self.tell(&format!("agent {a} starts"));
-                self.look_at_agents()
+                self.log_event(&format!("agent {a} starts"));
+                self.check_agents()
             }
             Err(error) => {
-                host.start_at = now.after(START_AGAIN);
-                self.tell(&format!("agent {a}: {error}"));
+                host.start_at = now.after(RESTART_DELAY);
+                self.log_event(&format!("agent {a}: {error}"));
                 Ok(())
             }
         }
@@ -335,54 +340,61 @@ impl Fleet {
         if let Some(manager) = &mut host.program {
             let storm = self.fault_at.is_some();
             let (dice, truth) = (&mut self.dice, &mut self.truth);
-            let away_until = &mut self.receivers_away_until;
+            let down_until = &mut self.receivers_down_until;
             let delivered = &mut self.delivered[m];
             let mut wrong = Ok(());
             let mut notices = Vec::new();
             manager.turn(|message| {
                 if storm && dice.once_in(30) {
-                    *away_until = now.after(Duration::from_secs(dice.below(STORM_MAX_S)));
+                    *down_until = now.after(Duration::from_secs(dice.below(STORM_MAX_S)));
                 }
-                let fate = match storm {
-                    true if now < *away_until || dice.once_in(20) => Fate::Lost,
-                    true if dice.once_in(10) => Fate::Unanswered,
-                    _ => Fate::Delivered,
+                let delivery = match storm {
+                    true if now < *down_until || dice.once_in(20) => Delivery::Lost,
+                    true if dice.once_in(10) => Delivery::Unanswered,
+                    _ => Delivery::Delivered,
                 };
-                notices.push(format!("manager {m} alerts, {fate:?}: {}", message.text()));
-                let checked = truth.notify(m, message, fate);
+                notices.push(format!("manager {m} alerts, {delivery:?}: {}", message.text()));
+                let checked = truth.notify(m, message, delivery);
                 if wrong.is_ok() {
                     wrong = checked;
                 }
-                match fate {
-                    Fate::Delivered => {
+                match delivery {
+                    Delivery::Delivered => {
                         delivered.push(message.clone());
                         Ok(())
                     }
                     _ => Err("no answer".into()),
                 }
             });
+            if !manager.is_waiting_for_disk() {
+                host.writes_fail_until.take_if(|until| now.since(*until) >= SAVED_WITHIN);
+            }
+            if host.writes_fail_until.is_none() {
+                self.truth.alerts_saved(m);
+            }
             notices.extend(manager.notices());
-            notices.iter().for_each(|notice| self.tell(notice));
+            notices.iter().for_each(|notice| self.log_event(notice));
             return wrong;
         }
         if host.start_at > now {
             return Ok(());
         }
-        self.look_at_histories(m)?;
+        self.check_histories(m)?;
         // An agent accepts another manager's configuration, or an older revision from a restored
         // manager, only with `take_over`.
         let others = self.managers.len() > 1 || self.truth.is_rolled_back(m);
         let take_over = m == 0 && others;
         let host = &mut self.managers[m];
-        match SimManager::start(&host.dir, &host.name, &path, take_over, self.room) {
+        match SimManager::start(&host.dir, &host.name, &path, take_over, self.history_limit) {
             Ok(manager) => {
                 host.program = Some(manager);
                 self.truth.manager_started(m);
-                self.tell(&format!("manager {m} starts"));
+                self.log_event(&format!("manager {m} starts"));
+                self.check_outage_numbers(m)?;
             }
             Err(error) => {
-                host.start_at = now.after(START_AGAIN);
-                self.tell(&format!("manager {m}: {error}"));
+                host.start_at = now.after(RESTART_DELAY);
+                self.log_event(&format!("manager {m}: {error}"));
             }
         }
         Ok(())
@@ -395,7 +407,7 @@ impl Fleet {
         self.agent_side(a, m)
     }
 
-    /// The manager's side of a connection: takes what has arrived, sends, or dials.
+    /// Runs the manager's side of a connection, which receives and sends, or dials if disconnected.
     fn manager_side(&mut self, a: usize, m: usize) -> Result<(), String> {
         let now = clock::mono();
         let wire = &mut self.wires[a][m];
@@ -407,40 +419,40 @@ impl Fleet {
             return self.dial(a, m);
         };
         let mut ended = side.session.why_over();
-        let mut heard = false;
+        let mut has_received = false;
         while ended.is_none() {
             let Some(line) = wire.to_manager.arrived(now) else {
                 break;
             };
-            (side.heard_at, heard) = (now, true);
+            (side.heard_at, has_received) = (now, true);
             ended = side.session.hear(&line).err().map(|e| e.to_string());
             if ended.is_none() {
-                self.truth.manager_hears(m, &line);
+                self.truth.record_manager_input(m, &line);
             }
         }
         if ended.is_none() && wire.to_manager.is_ended(now) {
             ended = Some("closed by the agent".to_string());
         }
-        if ended.is_none() && (heard || side.session.next_at() <= now) {
+        if ended.is_none() && (has_received || side.session.next_at() <= now) {
             ended = side.session.settle().err().map(|e| e.to_string());
         }
         if ended.is_none() && side.silent_at() <= now {
             ended = Some("silent".to_string());
         }
         while ended.is_none() && side.session.next_at() <= now && wire.to_agent.has_room() {
-            let said = side.session.say();
-            if said.is_empty() {
+            let output = side.session.say();
+            if output.is_empty() {
                 break;
             }
-            self.truth.manager_says(m, said.as_bytes())?;
-            self.trace.extend_from_slice(said.as_bytes());
+            self.truth.record_manager_output(m, output.as_bytes())?;
+            self.trace.extend_from_slice(output.as_bytes());
             let quality = wire.quality;
-            wire.to_agent.send(said.as_bytes(), now, &quality, &mut self.dice);
+            wire.to_agent.send(output.as_bytes(), now, &quality, &mut self.dice);
         }
         if let Some(text) = ended {
-            self.tell(&format!("manager {m}, of agent {a}: {text}"));
-            Truth::manager_may_end(&text)?;
-            // The agent notices that, if the connection still works.
+            self.log_event(&format!("manager {m}, of agent {a}: {text}"));
+            Truth::check_manager_close(&text)?;
+            // The agent sees the close only if the connection still works.
             self.wires[a][m].to_agent.end(now);
             self.end_link(a, m, &text);
         }
@@ -484,16 +496,16 @@ impl Fleet {
                     let any = Quality::any(&mut self.dice);
                     wire.quality = self.quality.unwrap_or(any);
                     wire.connect(session, link, now);
-                    self.tell(&format!("manager {m} connects to agent {a}"));
+                    self.log_event(&format!("manager {m} connects to agent {a}"));
                 }
-                Err(error) => self.tell(&format!("manager {m} to agent {a}: {error}")),
+                Err(error) => self.log_event(&format!("manager {m} to agent {a}: {error}")),
             },
-            Err(text) => self.tell(&format!("agent {a} refuses manager {m}: {text}")),
+            Err(text) => self.log_event(&format!("agent {a} refuses manager {m}: {text}")),
         }
         Ok(())
     }
 
-    /// The agent's side of a connection: takes what has arrived, and sends.
+    /// Runs the agent's side of a connection, which receives and then sends.
     fn agent_side(&mut self, a: usize, m: usize) -> Result<(), String> {
         let now = clock::mono();
         let wire = &mut self.wires[a][m];
@@ -515,32 +527,33 @@ impl Fleet {
             ended = Some("silent".to_string());
         }
         while ended.is_none() && side.session.next_at() <= now && wire.to_manager.has_room() {
-            let said = side.session.next_output();
-            if said.is_empty() {
+            let output = side.session.next_output();
+            if output.is_empty() {
                 break;
             }
-            let has_results = || String::from_utf8_lossy(&said).contains("\"target\":");
+            let has_results = || String::from_utf8_lossy(&output).contains("\"target\":");
             if self.agents[a].handicap == Some(Handicap::BlackHole) && has_results() {
                 wire.to_manager.close();
             }
-            // On a dead connection, an agent that was put back may send what it should not.
+            // Don't check output that can't arrive. After a rollback, it may contradict earlier
+            // records.
             if wire.to_manager.is_open() {
-                self.truth.agent_says(a, m, &said, &mut wire.epoch)?;
+                self.truth.check_agent_output(a, m, &output, &mut wire.epoch)?;
             }
-            self.trace.extend_from_slice(&said);
+            self.trace.extend_from_slice(&output);
             let quality = wire.quality;
-            wire.to_manager.send(&said, now, &quality, &mut self.dice);
+            wire.to_manager.send(&output, now, &quality, &mut self.dice);
         }
         if let Some(text) = ended {
-            self.tell(&format!("agent {a}, of manager {m}: {text}"));
-            Truth::agent_may_end(&text)?;
+            self.log_event(&format!("agent {a}, of manager {m}: {text}"));
+            Truth::check_agent_close(&text)?;
             self.wires[a][m].agent = None;
             self.wires[a][m].to_manager.end(now);
         }
         Ok(())
     }
 
-    /// Kills an agent; with `power`, cuts the power of its machine.
+    /// Kills an agent, or cuts its host's power if `power` is set.
     pub fn stop_agent(&mut self, a: usize, start_at: Mono, power: bool) {
         for m in 0..self.managers.len() {
             self.wires[a][m].agent = None;
@@ -560,7 +573,7 @@ impl Fleet {
         }
     }
 
-    /// Kills a manager; with `power`, cuts the power of its machine.
+    /// Kills a manager, or cuts its host's power if `power` is set.
     pub fn stop_manager(&mut self, m: usize, start_at: Mono, power: bool) {
         self.truth.manager_stopped(m);
         for a in 0..self.agents.len() {
@@ -585,7 +598,7 @@ impl Fleet {
         self.save_fleet();
     }
 
-    /// Writes what the operator has made of it.
+    /// Writes the fleet file with the operator's current settings.
     pub fn save_fleet(&mut self) {
         let mut targets = self.operator.targets();
         targets
@@ -607,17 +620,17 @@ impl Fleet {
             self.operator.maintenance().join(",")
         );
         self.truth.fleet = text;
-        self.mend_fleet();
+        self.repair_fleet();
     }
 
-    /// Writes the right fleet file, also over one that a fault has damaged.
-    pub fn mend_fleet(&mut self) {
+    /// Writes the valid fleet file, replacing one that a fault may have damaged.
+    pub fn repair_fleet(&mut self) {
         let text = self.truth.fleet.clone();
         self.write_fleet(text.as_bytes());
         self.truth.publish(&fleet_path(0), &self.agents);
     }
 
-    /// Writes half a fleet file.
+    /// Writes a truncated fleet file.
     pub fn break_fleet(&mut self) {
         let text = self.truth.fleet.clone();
         self.write_fleet(&text.as_bytes()[..text.len() / 2]);
@@ -631,7 +644,7 @@ impl Fleet {
         }
     }
 
-    /// Makes a random target go down, or come up again. Returns its number.
+    /// Takes a random target down or brings it back up, and returns its index.
     pub fn flip_target(&mut self) -> usize {
         let t = self.dice.below(TARGETS as u64) as usize;
         self.flip(t);
@@ -644,12 +657,12 @@ impl Fleet {
     }
 }
 
-/// Where manager `m` finds its fleet file.
+/// Returns the path of manager `m`'s fleet file.
 pub fn fleet_path(m: usize) -> PathBuf {
     PathBuf::from(format!("/fleet/{m}.json"))
 }
 
-/// The result of a probe: how long it took, and why it failed.
+/// Simulates a probe, and returns its duration and the reason if it failed.
 pub fn finding(name: &Name, up: &[bool], dice: &mut SeededRng) -> Finding {
     let t = number(name).expect("one of the operator's");
     let quick = Duration::from_micros(500 + dice.below(20_000));

@@ -26,30 +26,30 @@ use crate::sys::clock::simulated as time;
 use crate::sys::files::simulated as disk;
 
 const LASTS: Duration = Duration::from_secs(1_000);
-/// Results decide what was before them, but no longer ago than this.
+/// A result can change the evaluation of at most this much time before it.
 const DECIDED_WITHIN: Duration = Duration::from_secs(180);
 const LOADED_WITHIN: Duration = Duration::from_secs(3);
 /// The longest time from an agent's first success to the one that confirms the recovery. It is two
 /// of the longest intervals, because a port's connection budget may not allow any rechecks.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(40);
 
-type Found = Result<(), String>;
+type CheckResult = Result<(), String>;
 
 struct Run {
     fleet: Fleet,
-    /// No agent is away, so no result comes late, and times are exact.
+    /// Whether agents stay connected, so that no result is late and times are exact.
     is_exact: bool,
-    /// When a manager did not hear one of its agents.
+    /// The periods in which a manager was disconnected from one of its agents.
     cuts: Vec<(usize, Span)>,
-    /// What managers have reported of the time before some moment.
+    /// Reports on past periods, each with the index of its manager.
     reports: Vec<(usize, Report)>,
 }
 
-/// Errors: what does not agree afterwards.
-fn live(seed: u64) -> Found {
+/// Runs one seed, and fails if alerts, reports and pages are inconsistent afterwards.
+fn run_seed(seed: u64) -> CheckResult {
     let (_time, _disk) = (time::start(seed), disk::start());
     let mut fleet = Fleet::new(seed);
-    fleet.room = u64::MAX;
+    fleet.history_limit = u64::MAX;
     fleet.operator.down_after = &[1, 1, 3, 6];
     fleet.operator.devices = Devices::new();
     fleet.save_fleet();
@@ -71,16 +71,16 @@ impl Run {
         }
         self.fleet.operator.delete_exceptions();
         self.fleet.save_fleet();
-        self.fleet.live(clock::mono().after(DECIDED_WITHIN))?;
+        self.fleet.run_until(clock::mono().after(DECIDED_WITHIN))?;
         self.fleet.calm()
     }
 
     fn rest(&mut self, most_ms: u64) -> Result<(), Violation> {
         let rest = Duration::from_millis(self.fleet.dice.below(most_ms));
-        self.fleet.live(clock::mono().after(rest))
+        self.fleet.run_until(clock::mono().after(rest))
     }
 
-    /// Has one thing happen.
+    /// Applies one random edit or fault.
     fn act(&mut self) -> Result<(), Violation> {
         let fleet = &mut self.fleet;
         let [a, m] =
@@ -100,8 +100,9 @@ impl Run {
             7..9 => {
                 fleet.operator.edit_exceptions(&mut fleet.dice, now);
                 fleet.save_fleet();
-                // A single window that is loaded after its time changes the past, as it should.
-                fleet.live(clock::mono().after(LOADED_WITHIN))?;
+                // A one-off window that is loaded after it has begun changes the past, as it
+                // should.
+                fleet.run_until(clock::mono().after(LOADED_WITHIN))?;
             }
             9 => self.silence(m, now.after(away)),
             _ => self.flip_target()?,
@@ -109,8 +110,9 @@ impl Run {
         Ok(())
     }
 
-    /// The first manager configures the agents. Until a second one has loaded the edit, too, results under a new name
-    /// mean nothing to it: they count later, like those of an agent that was cut off.
+    /// Edits the targets. The first manager configures the agents, so the second may receive
+    /// results under a new name before it has loaded the edit. It counts those late, as if the
+    /// agent had been disconnected.
     fn edit(&mut self, now: Wall) {
         let names =
             |fleet: &Fleet| (0..TARGETS).map(|t| fleet.operator.name(t)).collect::<Vec<_>>();
@@ -130,7 +132,7 @@ impl Run {
             }
             self.fleet.operator.devices.edit(&mut self.fleet.dice);
             self.fleet.save_fleet();
-            self.fleet.live(clock::mono().after(LOADED_WITHIN))?;
+            self.fleet.run_until(clock::mono().after(LOADED_WITHIN))?;
         }
         Ok(())
     }
@@ -146,9 +148,9 @@ impl Run {
             until_up: false,
             note: String::new(),
         };
-        let ask =
+        let request =
             if self.fleet.dice.once_in(4) { SilenceRequest::Unsilence(None) } else { silence };
-        self.fleet.managers[m].program.iter().for_each(|manager| manager.mute(&ask));
+        self.fleet.managers[m].program.iter().for_each(|manager| manager.mute(&request));
     }
 
     fn flip_target(&mut self) -> Result<(), Violation> {
@@ -166,66 +168,68 @@ impl Run {
         self.fleet.managers[m].program.as_ref().expect("a manager")
     }
 
-    /// Asks for reports while no result is under way.
+    /// Takes a report from each manager, provided that all records have been fetched.
     fn remember_reports(&mut self) {
-        for m in (0..self.fleet.managers.len()).filter(|_| self.fleet.in_order()) {
+        for m in (0..self.fleet.managers.len()).filter(|_| self.fleet.has_recovered()) {
             let manager = self.manager(m);
             let report = manager.report(manager.now().before(DECIDED_WITHIN));
             self.reports.push((m, report));
         }
     }
 
-    fn check(&self, m: usize) -> Found {
+    fn check(&self, m: usize) -> CheckResult {
         let manager = self.manager(m);
         let report = manager.report(manager.now());
         let mut earlier = self.reports.iter().filter(|(of, _)| *of == m);
-        let mut told = self.fleet.delivered[m].iter().flat_map(|message| &message.events);
+        let mut announced = self.fleet.delivered[m].iter().flat_map(|message| &message.events);
         earlier
-            .try_for_each(|(_, then)| says_the_same(then, &manager.report(then.until)))
-            .and_then(|()| told.try_for_each(|event| self.is_reported(m, event, &report.outages)))
-            .and_then(|()| is_shown(&report, manager))
-            .and_then(|()| self.has_all_results(&report, manager))
+            .try_for_each(|(_, then)| check_same_report(then, &manager.report(then.until)))
+            .and_then(|()| {
+                announced.try_for_each(|event| self.check_reported(m, event, &report.outages))
+            })
+            .and_then(|()| check_pages(&report, manager))
+            .and_then(|()| self.check_result_counts(&report, manager))
             .and_then(|()| devices_of(&report).try_for_each(check_results))
             .map_err(|wrong| format!("manager {m}: {wrong}"))
     }
 
-    /// If a message said that an outage is over, the report has to have it.
-    fn is_reported(&self, m: usize, event: &AlertEvent, report: &[Outage]) -> Found {
+    /// Checks that the report includes the outage, if `event` announced the end of one.
+    fn check_reported(&self, m: usize, event: &AlertEvent, report: &[Outage]) -> CheckResult {
         let is_end =
             event.was.condition == Condition::Down && event.is.condition == Condition::Fine;
         let Some(t) = number(event.subject.name()).filter(|_| is_end) else { return Ok(()) };
-        let told = Span { from: event.was.since, until: event.is.since };
+        let announced = Span { from: event.was.since, until: event.is.since };
         let own = report.iter().filter(|outage| number(&outage.target) == Some(t));
         let own: Vec<Span> =
             own.map(|of| Span { from: of.from, until: of.until.unwrap_or(Wall::LAST) }).collect();
         let is_there = if self.is_exact {
-            // If it left the fleet meanwhile, people heard only of its second part. While it flapped, several
-            // outages were told as one.
-            own.iter().any(|of| of.contains(told.from))
+            // If the target was removed for a while, only the second part of its outage was
+            // announced. While it flapped, several outages were announced as one.
+            own.iter().any(|of| of.contains(announced.from))
                 && own.iter().any(|of| is_announced_end(event, of.until))
         } else {
-            own.iter().any(|of| of.overlap(told).is_some())
+            own.iter().any(|of| of.overlap(announced).is_some())
         };
-        if is_there || self.may_lack(m, t, told) {
+        if is_there || self.may_lack(m, t, announced) {
             return Ok(());
         }
-        Err(format!("told {} {told:?}, but the report has {own:?}", event.text))
+        Err(format!("told {} {announced:?}, but the report has {own:?}", event.text))
     }
 
-    /// Whether a report may differ from what was told of an outage of target `t`.
-    fn may_lack(&self, m: usize, t: usize, told: Span) -> bool {
+    /// Returns whether a report may differ from the announced outage of target `t`.
+    fn may_lack(&self, m: usize, t: usize, announced: Span) -> bool {
         let operator = &self.fleet.operator;
-        let touches = |span: &Span| span.from <= told.until && told.from <= span.until;
-        // What it depends on may turn out later to have failed, too; and so may an anchor.
+        let touches = |span: &Span| span.from <= announced.until && announced.from <= span.until;
+        // A dependency or an anchor may later turn out to have failed too.
         let may_be_suppressed = operator.has_depended(t)
-            || operator.anchored_from.is_some_and(|from| from < told.until);
-        // Late results may have said that the target answered.
+            || operator.anchored_from.is_some_and(|from| from < announced.until);
+        // Late results may show that the target responded.
         let was_late = self.cuts.iter().any(|(of, cut)| *of == m && touches(cut));
         may_be_suppressed || was_late || operator.excluded.iter().any(touches)
     }
 
     /// Checks that each target that was never withdrawn has all its results.
-    fn has_all_results(&self, report: &Report, manager: &SimManager) -> Found {
+    fn check_result_counts(&self, report: &Report, manager: &SimManager) -> CheckResult {
         if !self.fleet.operator.excluded.is_empty() {
             return Ok(());
         }
@@ -260,9 +264,9 @@ fn devices_of(report: &Report) -> impl Iterator<Item = &TargetReport> {
     report.targets.iter().filter(|target| is_device(&target.name))
 }
 
-/// Checks that two reports of the same period have the same figures for each target and group.
-fn says_the_same(then: &Report, now: &Report) -> Found {
-    let [was, is] = [then, now].map(figures);
+/// Checks that two reports on the same period have the same statistics for each target and group.
+fn check_same_report(then: &Report, now: &Report) -> CheckResult {
+    let [was, is] = [then, now].map(statistics);
     if was == is {
         return Ok(());
     }
@@ -272,7 +276,7 @@ fn says_the_same(then: &Report, now: &Report) -> Found {
 }
 
 /// Describes each target and group of a report in a way that doesn't depend on targets' names.
-fn figures(report: &Report) -> Vec<String> {
+fn statistics(report: &Report) -> Vec<String> {
     let mut lines = Vec::new();
     for TargetReport { name, tags, group, all, .. } in &report.targets {
         lines.push(format!("{:?} {tags:?} {group:?} {:?}", number(name), all.uptime));
@@ -285,15 +289,15 @@ fn figures(report: &Report) -> Vec<String> {
     lines
 }
 
-/// Pages, the API and badges say what the report does.
-fn is_shown(report: &Report, manager: &SimManager) -> Found {
+/// Checks that the pages, the API and the badges agree with the report.
+fn check_pages(report: &Report, manager: &SimManager) -> CheckResult {
     let mut due: Vec<(String, String)> = Vec::new();
     for target in
         report.targets.iter().filter(|target| number(&target.name).is_some() && !target.removed)
     {
         let (name, Uptime { known_ms, down_ms, .. }) = (&target.name, &target.all.uptime);
-        let figures = format!(r#""known_ms":{known_ms},"down_ms":{down_ms}}}"#);
-        due.push((format!("/api/v1/targets/{name}"), figures));
+        let statistics = format!(r#""known_ms":{known_ms},"down_ms":{down_ms}}}"#);
+        due.push((format!("/api/v1/targets/{name}"), statistics));
         let part =
             target.all.uptime.share().hundredths().map(|part| format!(" {} %", percent(part)));
         due.push((format!("/badge/{name}/uptime.svg"), part.unwrap_or_default()));
@@ -311,7 +315,7 @@ fn is_shown(report: &Report, manager: &SimManager) -> Found {
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);
     for seed in from..from + super::setting("TCPMON_EDITED", 3) {
-        if let Err(violation) = live(seed) {
+        if let Err(violation) = run_seed(seed) {
             panic!("seed {seed}: {violation}");
         }
     }

@@ -25,10 +25,10 @@ use crate::sys::files::{self, disk, simulated};
 use crate::sys::journal::{Depth, Index, list_segments, walk};
 use crate::sys::line_reader::{LineEnd, LineReader};
 
-/// Cases of each kind, unless the environment says otherwise.
+/// The default number of inputs of each kind.
 const CASES: u64 = 6_000;
 
-/// The messages and records that the protocol's manual shows.
+/// Returns the example messages and records from the protocol's documentation.
 fn protocol_lines() -> Vec<Vec<u8>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/inside/protocol.md");
     let text = std::fs::read_to_string(path).unwrap();
@@ -37,7 +37,7 @@ fn protocol_lines() -> Vec<Vec<u8>> {
     lines.map(String::into_bytes).collect()
 }
 
-/// A random input from `golden`, with a few changes.
+/// Returns a random input from `golden`, with a few mutations.
 fn mutated(dice: &mut SeededRng, golden: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = dice.one_of(golden).clone();
     for _ in 0..1 + dice.below(4) {
@@ -103,7 +103,7 @@ fn parsing_json_never_panics() {
 #[test]
 fn accepted_records_and_messages_read_back_as_written() {
     fuzz("records", &protocol_lines(), |input| {
-        // With a right checksum, so that the parser looks at the rest, too.
+        // Fix the checksum, so that the parser examines the rest too.
         let end = input.iter().rposition(|b| *b == b',').unwrap_or(0);
         let mut sealed = String::from_utf8_lossy(&input[..end]).replace('\n', " ") + "}";
         record::add_checksum(&mut sealed, 0);
@@ -137,7 +137,7 @@ fn line_readers_keep_their_limit_and_lose_no_line() {
             read.push(b'\n');
         }
         assert!(input.starts_with(&read));
-        // It reads to the end, or to a line that is too long.
+        // The reader stops only at the end, or at a line that is too long.
         let rest = &input[read.len()..];
         let newline = rest.iter().position(|b| *b == b'\n').map_or(rest.len(), |at| at + 1);
         assert!(newline > MAX || !rest[..newline].ends_with(b"\n"));

@@ -35,9 +35,9 @@ use fleet::Fleet;
 
 /// The parameters of a run.
 #[derive(Debug, Clone, Copy)]
-struct Plan {
+struct RunConfig {
     seed: u64,
-    lasts: Duration,
+    duration: Duration,
 }
 
 /// The result of a run.
@@ -49,12 +49,12 @@ struct Run {
     faults: u64,
 }
 
-/// Runs a fleet for the time of the plan, or until something does not hold.
-fn run(plan: Plan) -> Result<Run, Violation> {
-    let _time = time::start(plan.seed);
+/// Runs a fleet for the given duration, or until an invariant is violated.
+fn run(config: RunConfig) -> Result<Run, Violation> {
+    let _time = time::start(config.seed);
     let _disk = disk::start();
-    let mut fleet = Fleet::new(plan.seed);
-    let end = clock::mono().after(plan.lasts);
+    let mut fleet = Fleet::new(config.seed);
+    let end = clock::mono().after(config.duration);
     while clock::mono() < end {
         fleet.storm()?;
         fleet.calm()?;
@@ -62,7 +62,7 @@ fn run(plan: Plan) -> Result<Run, Violation> {
     fleet.finish()
 }
 
-/// A number from the environment, where the suite `torture` sets several; else `default`.
+/// Returns the number in the environment variable `name`, or `default` if it is unset.
 pub fn setting(name: &str, default: u64) -> u64 {
     match std::env::var(name) {
         Ok(text) => text.parse().unwrap_or_else(|_| panic!("{name}: not a number")),
@@ -70,8 +70,8 @@ pub fn setting(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Runs `count` seeds, as many at once as there are processors. Stops after a violation.
-fn seeds(from: u64, count: u64, lasts: Duration) -> Outcome {
+/// Runs `count` seeds on all processors, and stops at the first violation.
+fn seeds(from: u64, count: u64, duration: Duration) -> Outcome {
     let next = std::sync::atomic::AtomicU64::new(from);
     let outcome = std::sync::Mutex::new(Outcome::default());
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -83,12 +83,12 @@ fn seeds(from: u64, count: u64, lasts: Duration) -> Outcome {
                     if seed >= from + count || outcome.lock().unwrap().failed.is_some() {
                         return;
                     }
-                    let plan = Plan { seed, lasts };
-                    let done = std::panic::catch_unwind(|| run(plan));
+                    let config = RunConfig { seed, duration };
+                    let done = std::panic::catch_unwind(|| run(config));
                     let done = done.unwrap_or_else(|_| {
                         Err(Violation::new("a panic, see above".into(), time::logged()))
                     });
-                    outcome.lock().unwrap().note(seed, done);
+                    outcome.lock().unwrap().record(seed, done);
                 }
             });
         }
@@ -107,7 +107,7 @@ struct Outcome {
 }
 
 impl Outcome {
-    fn note(&mut self, seed: u64, done: Result<Run, Violation>) {
+    fn record(&mut self, seed: u64, done: Result<Run, Violation>) {
         self.runs += 1;
         match done {
             Ok(run) => {
@@ -138,7 +138,7 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
 
 #[test]
 fn the_same_seed_repeats_a_run() {
-    let plan = Plan { seed: setting("TCPMON_SEED", 7), lasts: Duration::from_secs(1200) };
-    let first = run(plan).unwrap_or_else(|violation| panic!("{violation}"));
-    assert_eq!(run(plan).ok(), Some(first));
+    let config = RunConfig { seed: setting("TCPMON_SEED", 7), duration: Duration::from_secs(1200) };
+    let first = run(config).unwrap_or_else(|violation| panic!("{violation}"));
+    assert_eq!(run(config).ok(), Some(first));
 }

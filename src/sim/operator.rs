@@ -14,46 +14,48 @@ use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 use crate::sys::clock::simulated::SeededRng;
 
-/// Agents know that it is their own network that fails from as many hosts.
+/// Minimum number of unresponsive hosts from which an agent infers that its own network has failed.
 const HOSTS_MIN: usize = 3;
 
-/// The entry of a target.
+/// A target's entry in the fleet file.
 #[derive(Debug, Clone)]
 struct Entry {
     is_listed: bool,
-    /// How often it has got another name; the same when the file had it last; and before it got that one.
+    /// The version of the name, which each rename increments. `written` is the version that was
+    /// last written to the fleet file, and `was` the one before that.
     names: u64,
     written: u64,
     was: Option<u64>,
     interval: &'static str,
     down_after: u64,
     up_after: u64,
-    /// Whether it depends on the first target, and ever did.
+    /// Whether the target depends on the first target.
     depends: bool,
     has_depended: bool,
     /// Whether the target was ever removed, or taken from an agent.
     was_withdrawn: bool,
 }
 
-/// What keeps a manager from saying simply how each target is. Only the first target is an anchor.
+/// The settings that can change or suppress a target's state. Only the first target can be an
+/// anchor.
 #[derive(Debug, Clone, Default)]
 struct Exceptions {
     is_anchored: [bool; AGENTS],
-    /// By target: `down_when`, and how many of the agents do not probe it.
+    /// Each target's `down_when`, and the number of agents that don't probe it.
     down_when: [Option<&'static str>; TARGETS],
-    agents_less: [usize; TARGETS],
-    /// Each entry without its targets, and the target that it is about; `None` for all.
+    unassigned_agents: [usize; TARGETS],
+    /// The JSON fields of each maintenance window, and its target, or `None` for all targets.
     maintenance: Vec<(String, Option<usize>)>,
 }
 
 #[derive(Debug, Clone)]
 pub struct Operator {
-    /// By number.
+    /// The targets, by index.
     targets: Vec<Entry>,
-    /// What `down_after` may be.
+    /// The possible values of `down_after`.
     pub down_after: &'static [u64],
     exceptions: Exceptions,
-    /// When there may have been an anchor, and maintenance that reports exclude.
+    /// When an anchor was first set.
     pub anchored_from: Option<Wall>,
     pub excluded: Vec<Span>,
     pub devices: Devices,
@@ -85,7 +87,7 @@ impl Operator {
         operator
     }
 
-    /// Makes some changes, which come into force together.
+    /// Makes a few random changes, which take effect together.
     pub fn edit(&mut self, dice: &mut SeededRng) {
         let was_listed: Vec<bool> = self.targets.iter().map(|entry| entry.is_listed).collect();
         for _ in 0..1 + dice.below(4) {
@@ -109,7 +111,7 @@ impl Operator {
         }
         for (t, entry) in self.targets.iter_mut().enumerate() {
             if !(entry.is_listed && was_listed[t]) && t % 2 == 0 {
-                // Nothing tells that it is the same one, if it comes back under another name.
+                // Without `was`, a target that returns under a new name can't be recognised.
                 entry.names = entry.written;
             }
             if entry.is_listed && entry.names != entry.written {
@@ -128,7 +130,7 @@ impl Operator {
             }
             1 => self.exceptions.down_when[t] = Some(*dice.one_of(&["\"any\"", "\"all\"", "2"])),
             2 if t > 0 => {
-                self.exceptions.agents_less[t] = a;
+                self.exceptions.unassigned_agents[t] = a;
                 self.targets[t].was_withdrawn |= a > 0;
             }
             3 => _ = self.exceptions.maintenance.pop(),
@@ -136,7 +138,7 @@ impl Operator {
         }
     }
 
-    /// Adds a single window that is still to come, or a daily one that has begun already.
+    /// Adds either a future one-off window, or a daily one that has already begun.
     fn schedule_maintenance(&mut self, dice: &mut SeededRng, now: Wall, t: usize) {
         let minute = |no: u64| Wall((now.0 / 60_000 - 5 + no) * 60_000);
         let is_daily = dice.once_in(2);
@@ -162,17 +164,17 @@ impl Operator {
         self.exceptions = Exceptions::default();
     }
 
-    /// What target `t` is called now.
+    /// Returns the current name of target `t`.
     pub fn name(&self, t: usize) -> Name {
         name_of(t, self.targets[t].names)
     }
 
-    /// Whether the failures of a target may be due to another one.
+    /// Returns whether target `t` depends on another target.
     pub fn depends(&self, t: usize) -> bool {
         self.targets[t].depends
     }
 
-    /// Whether the fleet file does not have a target now.
+    /// Returns whether target `t` is currently absent from the fleet file.
     pub fn has_left(&self, t: usize) -> bool {
         !self.targets[t].is_listed
     }
@@ -186,13 +188,13 @@ impl Operator {
         self.targets[t].has_depended
     }
 
-    /// The anchors of agent `a`, for a fleet file.
+    /// Returns the entries for the `anchors` of agent `a` in a fleet file.
     pub fn anchors(&self, a: usize) -> String {
         let is_anchored = self.exceptions.is_anchored.get(a) == Some(&true);
         if is_anchored { format!("\"{}\"", self.name(0)) } else { String::new() }
     }
 
-    /// The entries of all maintenance, for a fleet file.
+    /// Returns the entries for the `maintenance` of a fleet file.
     pub fn maintenance(&self) -> Vec<String> {
         let entry = |(when, of): &(String, Option<usize>)| {
             let targets = of.map_or("t*".to_string(), |t| self.name(t).to_string());
@@ -205,7 +207,7 @@ impl Operator {
             .collect()
     }
 
-    /// The entries of all targets, for a fleet file.
+    /// Returns the entries for the `targets` of a fleet file.
     pub fn targets(&self) -> Vec<String> {
         let entry = |(t, entry): (usize, &Entry)| {
             let host = if t % 2 == 0 { format!("192.0.2.{t}") } else { format!("t{t}.example") };
@@ -214,10 +216,10 @@ impl Operator {
             let was = was.map_or(String::new(), |was| format!(r#","was":"{was}""#));
             let depends =
                 if entry.depends { format!("\"{}\"", self.name(0)) } else { String::new() };
-            let agents =
-                (0..AGENTS - self.exceptions.agents_less[t]).map(|a| format!("\"agent-{a}\""));
+            let agents = (0..AGENTS - self.exceptions.unassigned_agents[t])
+                .map(|a| format!("\"agent-{a}\""));
             let agents = agents.collect::<Vec<String>>().join(",");
-            let is_alone = self.exceptions.agents_less[t] == AGENTS - 1;
+            let is_alone = self.exceptions.unassigned_agents[t] == AGENTS - 1;
             let down_when = self.exceptions.down_when[t].filter(|_| !is_alone);
             let down_when = down_when.unwrap_or("\"majority\"");
             format!(
@@ -240,13 +242,13 @@ fn name_of(t: usize, version: u64) -> Name {
     name.parse().expect("a name")
 }
 
-/// The number of a target, by any of its names; `None` for one that is not the operator's.
+/// Returns a target's index, given any of its names, or `None` if the operator doesn't manage it.
 pub fn number(name: &Name) -> Option<usize> {
     let (number, _) = name.as_str().split_once('-').unwrap_or((name.as_str(), ""));
     number.strip_prefix('t')?.parse().ok()
 }
 
-/// The first name of a target.
+/// Returns a target's original name.
 pub fn first_name(name: &Name) -> Name {
     number(name).map_or(name.clone(), |t| format!("t{t}").parse().expect("a name"))
 }

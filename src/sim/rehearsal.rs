@@ -12,22 +12,22 @@ use crate::model::maintenance::Span;
 use crate::sys::clock::{self, simulated as time};
 use crate::sys::files::simulated as disk;
 
-/// Results take their time to the manager, which the rehearsal does not know, and so does what else a
-/// message waits for.
-const APART_MAX: u64 = 2_500;
+/// Maximum difference between the real and the rehearsed time of a message, in milliseconds. A
+/// rehearsal doesn't know delays such as that of the link.
+const SKEW_MAX_MS: u64 = 2_500;
 
-/// What a receiver got, and what a rehearsal says that it got.
-fn hear(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
+/// Returns the messages that a receiver received, and those of a rehearsal of the same period.
+fn sent_and_rehearsed(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
     let _time = time::start(seed);
     let _disk = disk::start();
     let mut fleet = Fleet::new(seed);
-    fleet.room = u64::MAX;
+    fleet.history_limit = u64::MAX;
     let delay = Duration::from_millis(1);
     fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
     let end = clock::mono().after(lasts);
     while clock::mono() < end {
         let [rest, lasting] = [(); 2].map(|()| Duration::from_millis(fleet.dice.below(60_000)));
-        fleet.live(clock::mono().after(rest)).unwrap_or_else(|wrong| panic!("{wrong}"));
+        fleet.run_until(clock::mono().after(rest)).unwrap_or_else(|wrong| panic!("{wrong}"));
         let (agent, later) = (fleet.dice.below(3) as usize, clock::mono().after(lasting));
         match fleet.dice.below(5) {
             0 => fleet.stop_agent(agent, later, false),
@@ -35,7 +35,7 @@ fn hear(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
             _ => _ = fleet.flip_target(),
         }
     }
-    fleet.live(clock::mono().after(Duration::from_secs(60))).expect("a calm end");
+    fleet.run_until(clock::mono().after(Duration::from_secs(60))).expect("a calm end");
     let host = &fleet.managers[0];
     host.enter();
     let until = host.program.as_ref().expect("a manager").now();
@@ -45,8 +45,8 @@ fn hear(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
     [fleet.delivered[0].clone(), rehearsal.receivers[0].current.clone().expect("the receiver")]
 }
 
-/// The changes of each target, and when messages told of them. The agents that saw one are left out: the
-/// next may do so within a millisecond.
+/// Returns the changes of each target, with the time of their messages. The agents that observed a
+/// change are omitted, because another may observe it a millisecond later.
 fn changes(messages: &[Notification]) -> Vec<(Subject, EventKind, Wall)> {
     let of = |message: &Notification| {
         let events = message.events.iter();
@@ -58,16 +58,16 @@ fn changes(messages: &[Notification]) -> Vec<(Subject, EventKind, Wall)> {
 }
 
 #[test]
-fn a_rehearsal_tells_what_was_sent() {
+fn a_rehearsal_reproduces_what_was_sent() {
     for seed in 1..=super::setting("TCPMON_REHEARSALS", 2) {
-        let [sent, rehearsed] = hear(seed, Duration::from_secs(1_000));
+        let [sent, rehearsed] = sent_and_rehearsed(seed, Duration::from_secs(1_000));
         assert!(sent.len() > 5, "seed {seed}: {sent:#?}");
         let [sent, rehearsed] = [changes(&sent), changes(&rehearsed)];
         assert_eq!(sent.len(), rehearsed.len(), "seed {seed}: {sent:#?}\n{rehearsed:#?}");
         for (sent, rehearsed) in sent.iter().zip(&rehearsed) {
             let apart = sent.2.0.abs_diff(rehearsed.2.0);
             let is_same = (&sent.0, sent.1) == (&rehearsed.0, rehearsed.1);
-            assert!(is_same && apart <= APART_MAX, "seed {seed}: {sent:?}, {rehearsed:?}");
+            assert!(is_same && apart <= SKEW_MAX_MS, "seed {seed}: {sent:?}, {rehearsed:?}");
         }
     }
 }

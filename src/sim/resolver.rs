@@ -15,52 +15,52 @@ use crate::sys::clock::simulated::SeededRng;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// A situation lasts so many probes at least: enough to notice it.
+/// Minimum duration of a situation, in probes, which is enough to detect it.
 const PROBES_MIN: u64 = 12;
 
 /// How the resolver behaves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Manner {
+enum Behaviour {
     Right,
-    /// It answers after a probe has given up.
+    /// The resolver responds after the probe has timed out.
     Late,
     Away,
-    /// Every other time it says that there is no such name.
+    /// Every second response wrongly says that the name doesn't exist.
     Lies,
 }
 
 #[derive(Debug)]
 struct World {
     now: Mono,
-    manner: Manner,
-    /// Where the service is, and whether it answers.
+    behaviour: Behaviour,
+    /// The service's current address.
     home: u8,
     is_up: bool,
     /// Whether the name exists.
     is_named: bool,
     lied: bool,
-    /// A lookup under way: when it ends, and whether it gets an answer.
+    /// The pending lookup: when it ends, and whether it gets a response.
     lookup: Option<(Mono, bool)>,
     entry: CachedName,
 }
 
 impl World {
-    /// Begins a lookup, if there is none.
+    /// Starts a lookup, unless one is pending.
     fn look_up(&mut self) {
         if self.entry.is_pending() {
             return;
         }
         self.entry.begin_lookup(self.now);
-        self.lied = self.manner == Manner::Lies && !self.lied;
-        let takes = match self.manner {
-            Manner::Right | Manner::Lies => Duration::from_millis(20),
-            Manner::Late => Duration::from_secs(4),
-            Manner::Away => Duration::from_secs(10),
+        self.lied = self.behaviour == Behaviour::Lies && !self.lied;
+        let takes = match self.behaviour {
+            Behaviour::Right | Behaviour::Lies => Duration::from_millis(20),
+            Behaviour::Late => Duration::from_secs(4),
+            Behaviour::Away => Duration::from_secs(10),
         };
-        self.lookup = Some((self.now.after(takes), self.manner != Manner::Away));
+        self.lookup = Some((self.now.after(takes), self.behaviour != Behaviour::Away));
     }
 
-    /// Lets time pass.
+    /// Advances the time to `until`.
     fn pass(&mut self, until: Mono) {
         if let Some((at, is_answered)) = self.lookup.take_if(|(at, _)| *at <= until) {
             let found = match is_answered {
@@ -82,7 +82,7 @@ impl World {
         }
     }
 
-    /// What an agent finds with what is known of the name.
+    /// Makes one connection attempt with the cached lookup result.
     fn once(&mut self) -> Result<(), FailureKind> {
         let asked = self.now;
         if !self.entry.has_recent_addrs(self.now) {
@@ -97,7 +97,7 @@ impl World {
         if self.is_up && is_home { Ok(()) } else { Err(FailureKind::Refused) }
     }
 
-    /// The same as [`crate::probe::tcp::probe_tcp`].
+    /// Runs one probe, with the same logic as [`crate::probe::tcp::probe_tcp`].
     fn probe(&mut self) -> Result<(), FailureKind> {
         let started = self.now;
         let found = self.once();
@@ -110,16 +110,17 @@ impl World {
         if self.entry.has_moved(started, found.is_err()) { self.once() } else { found }
     }
 
-    /// Something changes.
+    /// Makes a random change to the service or the resolver.
     fn turn(&mut self, dice: &mut SeededRng) {
-        self.manner = *dice.one_of(&[Manner::Right, Manner::Late, Manner::Away, Manner::Lies]);
+        self.behaviour =
+            *dice.one_of(&[Behaviour::Right, Behaviour::Late, Behaviour::Away, Behaviour::Lies]);
         self.is_up = !dice.once_in(4);
-        let can_tell = matches!(self.manner, Manner::Right | Manner::Lies);
-        // Nobody could know that without a resolver.
-        if can_tell {
+        let can_resolve = matches!(self.behaviour, Behaviour::Right | Behaviour::Lies);
+        // An agent could not detect this change without a working resolver.
+        if can_resolve {
             self.is_named = !dice.once_in(4);
             self.home = dice.below(3) as u8;
-            // A question is asked again until there is an answer.
+            // A query is retried until it gets a response.
             if let Some((at, is_answered)) = &mut self.lookup {
                 (*at, *is_answered) = ((*at).min(self.now.after(Duration::from_secs(1))), true);
             }
@@ -136,7 +137,7 @@ fn a_resolver_causes_no_outage_and_hides_none() {
         let mut row = RowTimeline::new(window, rules.into(), None);
         let mut world = World {
             now: Mono(1_000_000),
-            manner: Manner::Right,
+            behaviour: Behaviour::Right,
             home: 0,
             is_up: true,
             is_named: true,
@@ -170,8 +171,8 @@ fn a_resolver_causes_no_outage_and_hides_none() {
                 assert!(!(is_new && is_fine), "seed {seed}: no outage: {found:?} {world:?}");
             }
             let state = row.decided().map(|(state, _)| state);
-            // Without a resolver in time, nobody knows of a new name, or whether one is gone.
-            let can_know = !matches!(world.manner, Manner::Away | Manner::Late);
+            // Without a timely response, an agent can't know whether a name was added or removed.
+            let can_know = !matches!(world.behaviour, Behaviour::Away | Behaviour::Late);
             let expected = if world.is_up && world.is_named { State::Up } else { State::Down };
             let is_right = state == Some(expected) || !can_know && !was_known;
             assert!(is_right, "seed {seed}: {found:?} {state:?} {world:?}");

@@ -14,16 +14,16 @@ use crate::model::{Epoch, FailureKind, Mono};
 use crate::net::link::protocol::{Message, Status};
 use crate::sys::clock;
 
-/// Most records that are made in the time between the snapshot and the restore.
+/// Maximum number of records between the snapshot and the restore.
 const FORGOTTEN_MAX: u64 = 60;
-/// Most of them that the manager has only heard of.
+/// Maximum number of further records that were announced to the manager but not sent.
 const UNSENT_MAX: u64 = 5;
 
 impl Fleet {
-    /// Puts agent `a` back, if it has a session with manager `m`. The session's connection is dead
-    /// then, but the agent does not notice that. The next one begins after `until`.
-    pub fn put_back(&mut self, a: usize, m: usize, until: Mono) {
-        // What the agent says has its host's time.
+    /// Rolls agent `a` back, if it has a session with manager `m`. That breaks the connection
+    /// without the agent noticing, and the next one begins after `until`.
+    pub fn restore_snapshot(&mut self, a: usize, m: usize, until: Mono) {
+        // The agent's messages use its host's clock.
         self.agents[a].enter();
         let hello = self.agents[a].program.as_ref().map(SimAgent::hello);
         let wire = &self.wires[a][m];
@@ -37,14 +37,14 @@ impl Fleet {
         let link = manager.begin(&self.agents[a].name, &hello);
         if let (Some((status, lines)), Ok(mut link)) = (memory, link) {
             let ended = self.stand_in(a, m, &mut link, status, &lines);
-            self.tell(&format!("agent {a} is put back: {ended:?}"));
+            self.log_event(&format!("agent {a} is put back: {ended:?}"));
             self.managers[m].enter();
             link.end("put back");
         }
     }
 
-    /// A session in which the manager gets `lines`, which are all records of the current run, and
-    /// some that follow.
+    /// Runs a session that sends the manager `lines`, which are the records of the current run, and
+    /// then some that the rollback erases.
     fn stand_in(
         &mut self,
         a: usize,
@@ -58,16 +58,16 @@ impl Fleet {
         status.more = true;
         self.agents[a].enter();
         let beat = Message::Beat { at: clock::wall(), status: Some(status.clone()) };
-        self.hears(m, link, &beat)?;
-        let said = link.say();
-        self.truth.manager_says(m, said.as_bytes())?;
-        let resumes = said.lines().filter_map(|line| match Message::parse(line.as_bytes()) {
+        self.send_message(m, link, &beat)?;
+        let output = link.say();
+        self.truth.record_manager_output(m, output.as_bytes())?;
+        let resumes = output.lines().filter_map(|line| match Message::parse(line.as_bytes()) {
             Ok(Message::Resume(cursors)) => Some(cursors),
             _ => None,
         });
         let cursor = resumes.flatten().find(|cursor| cursor.epoch == epoch);
         let mut next = cursor.ok_or("no answer")?.seq + 1;
-        self.hears(m, link, &Message::Epoch(epoch))?;
+        self.send_message(m, link, &Message::Epoch(epoch))?;
         let lines = lines.split(|byte| *byte == b'\n');
         let first = next;
         let known = lines.filter_map(|line| Record::parse(line).ok());
@@ -76,27 +76,27 @@ impl Fleet {
                 return Err("the manager has only a part of a summary".into());
             }
             next = record.seq + 1;
-            self.sends(a, m, link, epoch, &record)?;
+            self.send_record(a, m, link, epoch, &record)?;
         }
         for _ in 0..self.dice.below(FORGOTTEN_MAX) {
             let record = self.forgotten(a, next);
             next += 1;
-            self.sends(a, m, link, epoch, &record)?;
+            self.send_record(a, m, link, epoch, &record)?;
         }
         let current = status.epochs.last_mut().expect("as before");
         current.last = next - 1 + self.dice.below(UNSENT_MAX);
         self.agents[a].enter();
         let beat = Message::Beat { at: clock::wall(), status: Some(status) };
-        self.hears(m, link, &beat)?;
+        self.send_message(m, link, &beat)?;
         self.truth.forgets(m, epoch);
         link.settle().map_err(|error| error.to_string())
     }
 
-    /// A result that the agent does not know afterwards.
+    /// Creates a result that the rollback erases.
     fn forgotten(&mut self, a: usize, seq: u64) -> Record {
         let target = self.operator.name(self.dice.below(self.truth.up.len() as u64) as usize);
         let mut found = finding(&target, &self.truth.up, &mut self.dice);
-        if clock::mono() < self.agents[a].silent_until {
+        if clock::mono() < self.agents[a].unresponsive_until {
             found = (Duration::from_secs(3), Some(FailureKind::Timeout));
         }
         let (takes, why) = found;
@@ -105,16 +105,21 @@ impl Fleet {
         Record { seq, at: sample.at, body: Body::Result(sample) }
     }
 
-    fn hears(&mut self, m: usize, link: &mut SimLink, message: &Message) -> Result<(), String> {
+    fn send_message(
+        &mut self,
+        m: usize,
+        link: &mut SimLink,
+        message: &Message,
+    ) -> Result<(), String> {
         let line = message.line();
         let line = line.trim_end().as_bytes();
         self.managers[m].enter();
         link.hear(line).map_err(|error| error.to_string())?;
-        self.truth.manager_hears(m, line);
+        self.truth.record_manager_input(m, line);
         Ok(())
     }
 
-    fn sends(
+    fn send_record(
         &mut self,
         a: usize,
         m: usize,
@@ -124,7 +129,7 @@ impl Fleet {
     ) -> Result<(), String> {
         let mut line = String::new();
         record.write(&mut line);
-        self.truth.agent_says(a, m, line.as_bytes(), &mut Some(epoch))?;
+        self.truth.check_agent_output(a, m, line.as_bytes(), &mut Some(epoch))?;
         self.managers[m].enter();
         link.hear(line.trim_end().as_bytes()).map_err(|error| error.to_string())
     }

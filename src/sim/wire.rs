@@ -12,9 +12,9 @@ use crate::model::{Epoch, Mono};
 use crate::net::link::protocol::IDLE_TIMEOUT_S;
 use crate::sys::clock::simulated::SeededRng;
 
-/// While so many bytes are under way, a side sends no more.
-const UNDER_WAY_MAX: usize = 128 * 1024;
-/// A connection is quick if its delay is at most this, and its rate at least this.
+/// The number of bytes in flight at which a sender blocks.
+const IN_FLIGHT_MAX: usize = 128 * 1024;
+/// The maximum delay and the minimum rate, in bytes per second, of a quick connection.
 const QUICK_DELAY: Duration = Duration::from_millis(300);
 const QUICK_BYTES: u64 = 1_000_000;
 
@@ -25,16 +25,16 @@ pub struct Pipe {
     bytes: usize,
     /// When the last line has left the sender.
     through: Mono,
-    /// Nothing arrives any more, and the receiver does not notice.
+    /// Whether data is dropped without the receiver noticing.
     closed: bool,
     /// When the receiver notices that the sender is gone.
     ended_at: Option<Mono>,
 }
 
 impl Pipe {
-    /// Whether the sender may send more.
+    /// Returns whether the sender may send more.
     pub fn has_room(&self) -> bool {
-        self.bytes < UNDER_WAY_MAX
+        self.bytes < IN_FLIGHT_MAX
     }
 
     /// Sends whole lines.
@@ -46,7 +46,7 @@ impl Pipe {
             let takes = Duration::from_micros(line.len() as u64 * 1_000_000 / quality.bytes_per_s);
             self.through = self.through.max(now).after(takes);
             let at = self.through.after(quality.delay);
-            // These lines may arrive twice. TCP never does that, but it has to be harmless.
+            // TCP never duplicates data, but handling these lines must be idempotent.
             let harmless = [&b"{\"seq\":"[..], b"{\"msg\":\"ack\"", b"{\"msg\":\"beat\""];
             let twice = quality.doubles && harmless.iter().any(|start| line.starts_with(start));
             for _ in 0..1 + usize::from(twice && dice.once_in(8)) {
@@ -56,7 +56,7 @@ impl Pipe {
         }
     }
 
-    /// The next line that has arrived, without its newline.
+    /// Returns the next line that has arrived, without its newline.
     pub fn arrived(&mut self, now: Mono) -> Option<Vec<u8>> {
         if self.lines.front()?.0 > now {
             return None;
@@ -67,36 +67,36 @@ impl Pipe {
         Some(line)
     }
 
-    /// When the next line arrives, or else the end of the connection.
+    /// Returns when the next line arrives, or else when the connection ends.
     pub fn next_at(&self) -> Option<Mono> {
         self.lines.front().map(|line| line.0).or(self.ended_at)
     }
 
-    /// Loses what is under way, and everything that is sent from now on.
+    /// Drops the data in flight, and everything that is sent from now on.
     pub fn close(&mut self) {
         self.lines.clear();
         self.bytes = 0;
         self.closed = true;
     }
 
-    /// The sender is gone. What it sent before may still arrive.
+    /// Closes the sending end. Data in flight may still arrive.
     pub fn end(&mut self, now: Mono) {
         if !self.closed {
             self.ended_at = Some(self.through.max(now));
         }
     }
 
-    /// Whether the receiver has noticed that the sender is gone.
+    /// Returns whether the receiver has seen the close.
     pub fn is_ended(&self, now: Mono) -> bool {
         self.lines.is_empty() && self.ended_at.is_some_and(|at| at <= now)
     }
 
-    /// Whether what is sent arrives.
+    /// Returns whether data that is sent now will arrive.
     pub fn is_open(&self) -> bool {
         !self.closed && self.ended_at.is_none()
     }
 
-    /// Nothing arrives before `until`.
+    /// Delays all data until `until`.
     fn stall(&mut self, until: Mono) {
         self.through = self.through.max(until);
         for line in &mut self.lines {
@@ -110,12 +110,12 @@ impl Pipe {
 pub struct Quality {
     pub delay: Duration,
     pub bytes_per_s: u64,
-    /// Some lines arrive twice.
+    /// Whether some lines arrive twice.
     pub doubles: bool,
 }
 
 impl Quality {
-    /// A random quality.
+    /// Chooses a random quality.
     pub fn any(dice: &mut SeededRng) -> Quality {
         let delays = [1, 1, 20, 20, 300, 2000];
         Quality {
@@ -138,13 +138,13 @@ impl<S> Side<S> {
         Side { session, heard_at }
     }
 
-    /// When it gives up if the peer sends nothing more.
+    /// Returns when this side times out if the peer sends nothing more.
     pub fn silent_at(&self) -> Mono {
         self.heard_at.after(Duration::from_secs(IDLE_TIMEOUT_S))
     }
 }
 
-/// See the module text.
+/// The connection between one agent and one manager, and their sessions on it.
 pub struct Wire {
     pub agent: Option<Side<SimSession>>,
     pub manager: Option<Side<SimLink>>,
@@ -189,7 +189,7 @@ impl Wire {
         self.connected_at = now;
     }
 
-    /// Whether it has been connected and quick since `then`.
+    /// Returns whether the connection has been open and quick since `then`.
     pub fn is_quick_since(&self, then: Mono) -> bool {
         let both = self.agent.is_some() && self.manager.is_some();
         let open = self.to_agent.is_open() && self.to_manager.is_open();
@@ -197,7 +197,7 @@ impl Wire {
         both && open && quick && self.connected_at.max(self.dead_until) <= then
     }
 
-    /// When one of the sides has something to do next.
+    /// Returns the earliest deadline of either side.
     pub fn next_at(&self) -> Mono {
         let never = Mono(u64::MAX);
         let agent = self.agent.as_ref().map_or(never, |side| {
@@ -214,7 +214,7 @@ impl Wire {
         agent.min(manager)
     }
 
-    /// Delays everything until `until`. The session goes on if both sides wait that long.
+    /// Delays all data until `until`. The session survives unless one side times out.
     pub fn stall(&mut self, until: Mono) {
         self.to_manager.stall(until);
         self.to_agent.stall(until);

@@ -130,7 +130,13 @@ impl Running {
         let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
         let file = StateFile::new(path, "a receiver's state");
-        let state = file.load_with_spare()?.unwrap_or_default();
+        let mut state: ReceiverState = file.load_with_spare()?.unwrap_or_default();
+        // If the list of outages could not be saved or was damaged, its numbers are used again. The
+        // receiver must not skip those outages as already reported.
+        let last_outage = manager.last_saved_outage();
+        for number in [&mut state.ended_notified, &mut state.ended_in_flight] {
+            *number = number.map(|number| number.min(last_outage));
+        }
         let receiver = Mutex::new(Receiver::new(rule, selection, state));
         Ok(Arc::new(Running { file, receiver, ..Running::default() }))
     }

@@ -3,12 +3,12 @@
 use super::*;
 
 impl Fleet {
-    /// Checks that every history has what its agent sent. Returns how many records there are.
-    pub fn look_at_end(&mut self) -> Result<u64, String> {
+    /// Checks that every history contains what its agent sent, and returns the number of records.
+    pub fn check_final_state(&mut self) -> Result<u64, String> {
         let mut records = 0;
         for m in 0..self.managers.len() {
             let dir = self.managers[m].dir.clone();
-            // An audit reads there what agents have reported.
+            // The audit reads the agents' announced records from the saved state.
             self.managers[m].enter();
             if let Some(manager) = &self.managers[m].program {
                 manager.save().map_err(|e| e.to_string())?;
@@ -16,8 +16,8 @@ impl Fleet {
             let audit = audit::run(&dir).map_err(|e| e.to_string())?;
             let agents = audit.agents.iter().filter(|a| a.id != HOSTILE_ID);
             let epochs = agents.flat_map(|agent| &agent.epochs);
-            let robbed_at = &self.truth.managers[m].robbed_at;
-            for (epoch, end) in robbed_at.iter().flatten() {
+            let run_ends_at_loss = &self.truth.managers[m].run_ends_at_loss;
+            for (epoch, end) in run_ends_at_loss.iter().flatten() {
                 let found = epochs.clone().find(|found| found.epoch == *epoch);
                 if found.is_none_or(|found| found.last < *end) {
                     return Err(format!(
@@ -25,7 +25,7 @@ impl Fleet {
                     ));
                 }
             }
-            let missing = |epoch: &EpochAudit| match robbed_at {
+            let missing = |epoch: &EpochAudit| match run_ends_at_loss {
                 Some(_) => 0,
                 None => epoch.missing,
             };
@@ -43,7 +43,7 @@ impl Fleet {
             if let Some(wrong) = wrong.reduce(|all, next| format!("{all}, {next}")) {
                 return Err(format!("audit of manager {m}: {wrong}"));
             }
-            // The audit also knows the numbers of removed files: it reports them as missing.
+            // This includes records in removed files, which the audit reports as missing.
             let last = |epoch: &Epoch| {
                 let found = epochs.clone().find(|found| found.epoch == *epoch);
                 found.map_or(0, |found| found.last)
@@ -73,7 +73,7 @@ impl Fleet {
             let host = &self.managers[m];
             if let Some(manager) = host.program.as_ref().filter(|_| !host.clock_was_set) {
                 host.enter();
-                self.truth.times.look(m, &dir, manager.now())?;
+                self.truth.times.check(m, &dir, manager.now())?;
             }
             let root = dir.join("history");
             let mut counts = vec![Counts::default(); self.agents.len()];
@@ -94,15 +94,15 @@ impl Fleet {
                 .map_err(|e| e.to_string())?;
                 found?;
             }
-            if self.room == u64::MAX && !self.truth.managers[m].rolled_back {
-                self.look_at_results(m, &mut counts)?;
+            if self.history_limit == u64::MAX && !self.truth.managers[m].rolled_back {
+                self.check_stored_results(m, &mut counts)?;
             }
         }
         Ok(records)
     }
 
     /// Checks that a line of a history is what the agent sent, or a gap that a fault explains.
-    fn stored(&self, m: usize, epoch: Epoch, line: &[u8]) -> Found {
+    fn stored(&self, m: usize, epoch: Epoch, line: &[u8]) -> CheckResult {
         let span = record::span(line).map_err(|damage| damage.to_string())?;
         let record = Record::parse(line).map_err(|damage| damage.to_string())?;
         let owner = self.truth.owner.get(&epoch).copied();
@@ -111,10 +111,10 @@ impl Fleet {
                 return Ok(());
             };
             let agent = &self.truth.agents[a];
-            // A manager with little room summarises results, too.
-            let was_full = agent.was_full || self.room < u64::MAX;
+            // A manager that is short of space summarises results too.
+            let was_full = agent.was_full || self.history_limit < u64::MAX;
             let was_full = was_full && why == GapReason::Summarised;
-            let lossy = agent.lossy || self.truth.little_room || was_full;
+            let lossy = agent.lossy || self.truth.has_small_spool || was_full;
             let is_forgotten =
                 why == GapReason::Vanished && self.truth.forgotten.contains(&(m, epoch));
             let lost = lossy || is_forgotten || self.truth.managers[m].rolled_back;

@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
-use super::{Fleet, Found};
+use super::{CheckResult, Fleet};
 use crate::model::Mono;
 use crate::sys::clock;
 
-/// How long a record may be unacknowledged on a connection that works: a manager syncs good results
-/// every 15 s, and a slow disk takes up to 10 s.
+/// How long a record may remain unacknowledged on a working connection. A manager syncs successful
+/// results every 15 s, and a slow disk takes up to 10 s more.
 pub const ACKED_WITHIN: Duration = Duration::from_secs(27);
-/// A manager finds out within this time that its disk works again.
+/// A manager must notice within this time that its disk works again.
 const TRIED_WITHIN: Duration = Duration::from_secs(10);
-/// How long a board may lack an agent's latest result, whatever the manager's disk does.
+/// A board must show an agent's latest result within this time, whatever the state of the disk.
 const SHOWN_WITHIN: Duration = Duration::from_secs(12);
 /// How long a connection has to be quick before this is checked, in microseconds.
 const SETTLED_US: u64 = 30_000_000;
 
 impl Fleet {
-    /// Checks that boards have the latest results soon, also while a manager's disk fails or is slow.
-    pub fn look_at_boards(&self) -> Found {
+    /// Checks that boards show the latest results promptly, even while a manager's disk fails or is
+    /// slow.
+    pub fn check_boards(&self) -> CheckResult {
         let now = clock::mono();
         for (a, host) in self.agents.iter().enumerate().filter(|(_, host)| host.program.is_some()) {
             let made = &self.truth.agents[a].made;
@@ -43,7 +44,7 @@ impl Fleet {
 
     /// Checks that a manager with a working disk acknowledges records soon, if its connection has
     /// been quick for a while. This holds even while the agent's disk fails.
-    pub fn look_at_sending(&self) -> Found {
+    pub fn check_acknowledgements(&self) -> CheckResult {
         let now = clock::mono();
         for (a, host) in self.agents.iter().enumerate() {
             let Some(agent) = &host.program else { continue };
@@ -51,7 +52,7 @@ impl Fleet {
                 let acked = |epoch| self.truth.acked_ever.get(&(m, epoch)).copied().unwrap_or(0);
                 let disk = &self.managers[m];
                 let works = disk.disk_fails_until.is_none()
-                    && disk.disk_mended_at.after(TRIED_WITHIN) <= now;
+                    && disk.disk_repaired_at.after(TRIED_WITHIN) <= now;
                 let mut ranges = agent.ranges_for(&self.managers[m].name);
                 let current = ranges.pop().map(|(range, _)| range.epoch);
                 let behind = ranges.iter().any(|(range, _)| acked(range.epoch) < range.last);

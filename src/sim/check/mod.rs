@@ -22,9 +22,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::path::Path;
 
-pub use alerts::Fate;
+pub use alerts::Delivery;
 use alerts::Notified;
-use exactly_once::{Counts, Made};
+use exactly_once::{AgentResults, Counts};
 use latency::ACKED_WITHIN;
 use stored::stored_last;
 use times::Times;
@@ -39,7 +39,7 @@ use crate::base::json;
 use crate::manager::command::audit::{self, EpochAudit};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file;
-use crate::manager::simulated::RowState;
+use crate::manager::simulated::{RowState, SimManager};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
@@ -52,7 +52,7 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::{DamagedLines, SegmentHeader};
 
-/// What did not hold, and the log of what happened before.
+/// A violated invariant, and the log of the events that led to it.
 #[derive(Debug)]
 pub struct Violation {
     text: String,
@@ -71,10 +71,10 @@ impl fmt::Display for Violation {
     }
 }
 
-/// The last record of each epoch that each manager has, as far as it has said so.
+/// The last acknowledged sequence number, by manager and epoch.
 type Acked = BTreeMap<(usize, Epoch), u64>;
 
-/// What was known of an agent at its last backup.
+/// The expected state of an agent at its last backup.
 #[derive(Debug, Clone, Default)]
 struct AgentPast {
     known: BTreeSet<usize>,
@@ -82,86 +82,88 @@ struct AgentPast {
 
 #[derive(Debug, Clone, Default)]
 struct AgentTruth {
-    /// The managers that it knows.
+    /// The managers that the agent knows.
     known: BTreeSet<usize>,
-    /// When it met each manager first.
+    /// When each manager first connected.
     met: BTreeMap<usize, Mono>,
-    made: Made,
-    /// The last number of each epoch that it had at the last check.
+    made: AgentResults,
+    /// The last sequence number of each epoch at the previous check.
     held: BTreeMap<Epoch, u64>,
-    /// The last number of its current run, and when it came. Earlier ones may be there, too.
+    /// Recent sequence numbers of the current run, each with the time at which it was recorded.
     recorded: VecDeque<(Mono, u64)>,
-    /// Whether it may have lost records that it had reported.
+    /// Whether the agent may have lost records that it had announced.
     lossy: bool,
-    /// Its disk has been full. So it may have summarised good results.
+    /// Whether the disk has been full, in which case the agent may have summarised successful
+    /// results.
     was_full: bool,
     /// Whether a fault has removed or damaged files of its spool.
-    robbed: bool,
+    is_spool_damaged: bool,
     /// The epoch of its current run.
     current: Option<Epoch>,
     backup: Option<AgentPast>,
-    /// The configurations that it may have: their hashes, and how many targets each has.
+    /// The hash and the number of targets of each configuration that the agent may have received.
     published: BTreeMap<ContentHash, usize>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct ManagerTruth {
     notified: Notified,
-    /// Somebody has set its clock. So it may take results of different times for simultaneous.
+    /// Whether the clock was stepped, which can make results from different times appear
+    /// simultaneous.
     clock_was_set: bool,
-    /// Whether it was restored from a backup or lost files. Then it may lack records that agents
-    /// have deleted.
+    /// Whether the manager was restored from a backup or lost files, in which case it may lack
+    /// records that agents have deleted.
     rolled_back: bool,
-    /// If files of its histories were removed: where each run ended then, according to its lists
-    /// of runs.
-    robbed_at: Option<BTreeMap<Epoch, u64>>,
-    /// Runs of which a file was removed. They are not checked when it starts, as an
-    /// acknowledgement may have been on its way.
-    robbed_of: BTreeSet<Epoch>,
+    /// If history files were removed, the last sequence number of each run at that time, according
+    /// to the run logs.
+    run_ends_at_loss: Option<BTreeMap<Epoch, u64>>,
+    /// The runs that lost a file. They are not checked at startup, because an acknowledgement may
+    /// have been in flight.
+    damaged_runs: BTreeSet<Epoch>,
     backup: Option<ManagerPast>,
 }
 
-/// What was known of a manager at its last backup.
+/// The expected state of a manager at its last backup.
 #[derive(Debug, Clone)]
 struct ManagerPast {
     acked: Acked,
     notified: Notified,
 }
 
-/// What the simulation knows of the fleet, to compare it with what the programs say.
+/// The true state of the fleet, against which the programs are checked.
 pub struct Truth {
     /// Whether each target answers.
     pub up: Vec<bool>,
-    /// Whether it ever did not.
+    /// Whether each target has ever been down.
     pub was_down: Vec<bool>,
-    /// The right fleet file.
+    /// The text of the valid fleet file.
     pub fleet: String,
     agents: Vec<AgentTruth>,
     managers: Vec<ManagerTruth>,
-    /// By number, the checksums of each record's line, as sent to each manager. There are several if the
-    /// agent was put back and the manager did not have the earlier ones.
+    /// The checksums of the lines sent to each manager, indexed by sequence number. A record has
+    /// several if the agent was rolled back and the manager lacked the earlier version.
     lines: BTreeMap<(usize, Epoch), Vec<Vec<u32>>>,
     /// The agent of each epoch.
     owner: BTreeMap<Epoch, usize>,
     acked: Acked,
-    /// The same, but never less than before: managers may have lost some of it since.
+    /// The highest number ever acknowledged, even if the manager has since lost those records.
     acked_ever: Acked,
-    /// What each manager said last of an epoch when a session began. It is 0 while its disk fails.
+    /// The position at which each manager last resumed each epoch, which is 0 while its disk fails.
     resumed: Acked,
     /// The last record of each epoch that an agent has reported to each running manager.
     announced: Acked,
-    /// Epochs of agents that were put back, by manager.
+    /// The epochs that a rollback has forked, by manager.
     forgotten: BTreeSet<(usize, Epoch)>,
-    /// Whether agents have so little room that they summarise and drop records.
-    little_room: bool,
+    /// Whether the spool limit is so small that agents summarise and drop records.
+    has_small_spool: bool,
     pub times: Times,
 }
 
-type Found = Result<(), String>;
+type CheckResult = Result<(), String>;
 
 impl Truth {
-    /// With `little_room`, agents may summarise and drop records.
-    pub fn new(agents: usize, managers: usize, targets: usize, little_room: bool) -> Truth {
+    /// With `has_small_spool`, agents may summarise and drop records.
+    pub fn new(agents: usize, managers: usize, targets: usize, has_small_spool: bool) -> Truth {
         Truth {
             up: vec![true; targets],
             was_down: vec![false; targets],
@@ -175,12 +177,12 @@ impl Truth {
             resumed: Acked::new(),
             announced: Acked::new(),
             forgotten: BTreeSet::new(),
-            little_room,
+            has_small_spool,
             times: Times::default(),
         }
     }
 
-    /// Notes the configurations that agents may get from now on.
+    /// Records the configurations that agents may receive from now on.
     pub fn publish(&mut self, path: &Path, agents: &[Host<SimAgent>]) {
         let fleet = fleet_file::check(path, KeyRule::Required).expect("a fleet file that is right");
         for (truth, host) in self.agents.iter_mut().zip(agents) {
@@ -190,26 +192,26 @@ impl Truth {
         }
     }
 
-    /// Agent `a` has met manager `m`.
+    /// Records that agent `a` has connected to manager `m`.
     pub fn knows(&mut self, a: usize, m: usize) {
         self.agents[a].known.insert(m);
         self.agents[a].met.entry(m).or_insert(clock::mono());
     }
 
-    /// Agent `a` has recorded these results.
+    /// Adds results that agent `a` has recorded.
     pub fn records(&mut self, a: usize, results: Vec<Sample>) {
         self.agents[a].made.add(results, clock::mono());
     }
 
     /// Checks the lines that agent `a` sends to manager `m`. Their records belong to `epoch`.
-    pub fn agent_says(
+    pub fn check_agent_output(
         &mut self,
         a: usize,
         m: usize,
-        said: &[u8],
+        output: &[u8],
         epoch: &mut Option<Epoch>,
-    ) -> Found {
-        for line in said.split(|byte| *byte == b'\n').filter(|l| !l.is_empty()) {
+    ) -> CheckResult {
+        for line in output.split(|byte| *byte == b'\n').filter(|l| !l.is_empty()) {
             if !line.starts_with(b"{\"seq\":") {
                 if let Ok(Message::Epoch(of)) = Message::parse(line) {
                     *epoch = Some(of);
@@ -224,8 +226,8 @@ impl Truth {
             })?;
             if let Some(why) = record.body.gap_reason() {
                 let record::SeqSpan { first, seq } = record.span();
-                // During a run, an agent knows what it has sent, unless it was put back. So each
-                // manager gets all of a summary or nothing.
+                // Unless it was rolled back, an agent knows what it has sent in the current run, so
+                // it sends each manager all of a summary or none of it.
                 let is_cut =
                     matches!(record.body, Body::Gap { .. }) && why == GapReason::Summarised;
                 let is_known =
@@ -235,19 +237,19 @@ impl Truth {
                         "manager {m} is sent only part of summary {first}..{seq} of epoch {epoch} of agent {a}"
                     ));
                 }
-                // What a manager had acknowledged may be gone with a broken disk.
+                // Acknowledged records may have been lost with a broken disk.
                 let acked = self.acked_ever.get(&(m, epoch)).is_some_and(|acked| *acked >= seq);
                 if why == GapReason::Vanished && acked {
                     continue;
                 }
-                self.gap_is_due(a, why)
+                self.check_gap(a, why)
                     .map_err(|text| format!("gap {first}..{seq} of epoch {epoch}: {text}"))?;
                 continue;
             }
             let at = record.seq as usize;
-            // If the agent was put back, and the manager does not have the other record, or was put
-            // back, too, neither knows that there were two. While its disk fails, a manager does not
-            // compare records, and stores none.
+            // After an agent's rollback, nobody can detect a second version of a record if the
+            // manager lacks the first or was rolled back too. A manager with a failing disk neither
+            // compares nor stores records.
             let has_it = |acked: &u64| *acked >= record.seq;
             let has_it = self.acked_ever.get(&(m, epoch)).is_some_and(has_it);
             let compares = self.resumed.get(&(m, epoch)).is_some_and(|seq| *seq > 0);
@@ -267,31 +269,32 @@ impl Truth {
         Ok(())
     }
 
-    /// Whether agent `a` may send a gap with this reason.
-    fn gap_is_due(&self, a: usize, why: GapReason) -> Found {
+    /// Checks that a fault explains why agent `a` sends a gap for this reason.
+    fn check_gap(&self, a: usize, why: GapReason) -> CheckResult {
         let agent = &self.agents[a];
         let fine = match why {
-            // All other managers have them, this one had them before a restore, or room was short.
+            // All other managers have the records, this one had them before a restore, or space was
+            // short.
             GapReason::Deleted => true,
             GapReason::Disk => false,
-            GapReason::Damaged => agent.robbed,
-            GapReason::Summarised => self.little_room || agent.was_full,
+            GapReason::Damaged => agent.is_spool_damaged,
+            GapReason::Summarised => self.has_small_spool || agent.was_full,
             GapReason::Vanished => agent.lossy,
         };
         if fine { Ok(()) } else { Err(format!("no fault explains the reason {}", why.as_str())) }
     }
 
-    /// Notes what manager `m` acknowledges with these lines.
-    pub fn manager_says(&mut self, m: usize, said: &[u8]) -> Found {
-        for line in said.split(|byte| *byte == b'\n').filter(|l| !l.is_empty()) {
+    /// Records the acknowledgements in the lines that manager `m` sends.
+    pub fn record_manager_output(&mut self, m: usize, output: &[u8]) -> CheckResult {
+        for line in output.split(|byte| *byte == b'\n').filter(|l| !l.is_empty()) {
             // To an agent, a `resume` acknowledges everything up to its numbers.
             let acks = match Message::parse(line) {
                 Ok(Message::Ack { epoch, seq }) => vec![(epoch, seq)],
                 Ok(Message::Resume(cursors)) => {
-                    let said = cursors.into_iter().map(|cursor| (cursor.epoch, cursor.seq));
-                    let said = said.collect::<Vec<_>>();
-                    self.resumed.extend(said.iter().map(|(epoch, seq)| ((m, *epoch), *seq)));
-                    said
+                    let output = cursors.into_iter().map(|cursor| (cursor.epoch, cursor.seq));
+                    let output = output.collect::<Vec<_>>();
+                    self.resumed.extend(output.iter().map(|(epoch, seq)| ((m, *epoch), *seq)));
+                    output
                 }
                 _ => Vec::new(),
             };
@@ -305,8 +308,8 @@ impl Truth {
         Ok(())
     }
 
-    /// Notes what an agent reports to manager `m` in a beat.
-    pub fn manager_hears(&mut self, m: usize, line: &[u8]) {
+    /// Records the sequence numbers that an agent announces to manager `m` in a keepalive.
+    pub fn record_manager_input(&mut self, m: usize, line: &[u8]) {
         if !line.starts_with(b"{\"msg\":\"beat\"") {
             return;
         }
@@ -323,18 +326,19 @@ impl Truth {
         }
     }
 
-    /// Manager `m` has heard of records of this epoch that the agent does not know any more.
+    /// Records that manager `m` knows of records in this epoch that a rollback has erased.
     pub fn forgets(&mut self, m: usize, epoch: Epoch) {
         self.forgotten.insert((m, epoch));
     }
 
-    /// Manager `m` has ended. It may forget what agents had reported.
+    /// Records that manager `m` has stopped, and lost the state that it had not saved.
     pub fn manager_stopped(&mut self, m: usize) {
         self.announced.retain(|(of, _), _| *of != m);
+        self.managers[m].notified.forget_unsaved();
     }
 
     /// Fails if a manager ends a session for a reason that only a bug can cause.
-    pub fn manager_may_end(text: &str) -> Found {
+    pub fn check_manager_close(text: &str) -> CheckResult {
         let bad = [
             "came after",
             "record:",
@@ -349,8 +353,8 @@ impl Truth {
         }
     }
 
-    /// The same for an agent.
-    pub fn agent_may_end(text: &str) -> Found {
+    /// Fails if an agent ends a session for a reason that only a bug can cause.
+    pub fn check_agent_close(text: &str) -> CheckResult {
         let bad = ["acknowledged", "only agents send", "in another manager's name", "its hash"];
         match bad.iter().find(|bad| text.contains(*bad)) {
             Some(_) => Err(format!("an agent ends its session: {text}")),
@@ -358,9 +362,9 @@ impl Truth {
         }
     }
 
-    /// Checks an alert that manager `m` tries to deliver. Of a target that has always answered, there is
-    /// nothing to report, whatever happened to agents and managers.
-    pub fn notify(&mut self, m: usize, message: &Alert, fate: Fate) -> Found {
+    /// Checks an alert that manager `m` tries to deliver. A target that has always responded must
+    /// never be reported as down, whatever happened to agents and managers.
+    pub fn notify(&mut self, m: usize, message: &Alert, delivery: Delivery) -> CheckResult {
         let was_down = |name: &Name| number(name).is_none_or(|t| self.was_down[t]);
         let is_wrong = |event: &&AlertEvent| {
             let is_outage = event.is.condition == Condition::Down || event.is_past();
@@ -370,12 +374,12 @@ impl Truth {
         if let Some(wrong) = message.events.iter().find(is_wrong) {
             return Err(format!("manager {m}: it was never down: {}", wrong.text));
         }
-        self.managers[m].notified.tried(message, fate)
+        self.managers[m].notified.tried(message, delivery)
     }
 
-    /// Agent `a` was killed, or its `power` was cut: then it may have lost what was not durable. If
-    /// its disk had `refused` records, these are lost in both cases. Otherwise it may have lost only
-    /// the last moment.
+    /// Records that agent `a` has stopped. A power cut may lose any records that were not synced,
+    /// and records that the disk `refused` are always lost. Otherwise, only the most recent ones
+    /// may be lost.
     pub fn agent_stopped(&mut self, a: usize, power: bool, refused: bool) {
         let agent = &mut self.agents[a];
         agent.made.crash(clock::mono());
@@ -393,47 +397,47 @@ impl Truth {
         }
     }
 
-    /// Agent `a` has recorded so much in its current run. This must survive if it is killed later than
-    /// [`FLUSH_DEFAULT`].
+    /// Records that agent `a` has reached sequence number `last`, which must survive a kill more
+    /// than [`FLUSH_DEFAULT`] later.
     pub fn agent_records(&mut self, a: usize, last: u64) {
         let (now, recorded) = (clock::mono(), &mut self.agents[a].recorded);
         if recorded.back().is_some_and(|(_, before)| *before == last) {
             return;
         }
-        // Of those that are old enough, the latest is enough.
+        // Of the entries that are old enough to be checked, only the latest matters.
         while recorded.get(1).is_some_and(|(at, _)| at.after(ACKED_WITHIN) < now) {
             recorded.pop_front();
         }
         recorded.push_back((now, last));
     }
 
-    /// Agent `a` begins a new run.
+    /// Records that agent `a` has started a new run.
     pub fn agent_starts(&mut self, a: usize, epoch: Epoch) {
         self.agents[a].current = Some(epoch);
     }
 
-    /// A fault has removed or damaged a file of agent `a`.
-    pub fn agent_robbed(&mut self, a: usize) {
-        self.agents[a].robbed = true;
+    /// Records that a fault has removed or damaged a spool file of agent `a`.
+    pub fn spool_damaged(&mut self, a: usize) {
+        self.agents[a].is_spool_damaged = true;
         self.agents[a].lossy = true;
     }
 
-    /// Manager `m` has started. It may not remember that its last alert arrived.
+    /// Records that manager `m` has started. It may not know that its last alert arrived.
     pub fn manager_started(&mut self, m: usize) {
-        self.managers[m].notified.doubt_latest();
+        self.managers[m].notified.mark_latest_uncertain();
     }
 
-    /// Somebody has set the clock of manager `m`.
+    /// Records that the clock of manager `m` was stepped.
     pub fn clock_set(&mut self, m: usize) {
         self.managers[m].clock_was_set = true;
     }
 
-    /// The disk of manager `m` fails. So the manager may forget which alerts it has sent.
-    pub fn disk_failed(&mut self, m: usize) {
-        self.managers[m].notified.forgetful = true;
+    /// Records that manager `m` has had the chance to save which alerts it has sent.
+    pub fn alerts_saved(&mut self, m: usize) {
+        self.managers[m].notified.mark_saved();
     }
 
-    /// The disk of agent `a` is full.
+    /// Records that the disk of agent `a` is full.
     pub fn agents_disk_filled(&mut self, a: usize) {
         self.agents[a].was_full = true;
     }
@@ -472,15 +476,15 @@ impl Truth {
         self.managers[m].rolled_back
     }
 
-    /// A file of manager `m`'s histories was removed. Records that it has acknowledged may be gone,
-    /// but its lists of runs still know where each run ended.
+    /// Records that a history file of manager `m` was removed. Acknowledged records may be lost,
+    /// but the run logs still show where each run ended.
     pub fn manager_lost_file(&mut self, m: usize, data: &Path, file: &Path) {
         let manager = &mut self.managers[m];
         let name = file.file_name().and_then(|name| name.to_str());
         let run = name.and_then(SegmentHeader::parse_name);
-        manager.robbed_of.extend(run.map(|(_, epoch, _)| epoch));
+        manager.damaged_runs.extend(run.map(|(_, epoch, _)| epoch));
         manager.rolled_back = true;
-        let ends = manager.robbed_at.get_or_insert_default();
+        let ends = manager.run_ends_at_loss.get_or_insert_default();
         let ids = run_log::agents(data).unwrap_or_default().into_iter();
         for id in ids.filter(|id| *id != HOSTILE_ID) {
             if let Ok((runs, _)) = Runs::read(&run_log::path(data, id)) {
@@ -497,10 +501,10 @@ impl Truth {
             return;
         };
         manager.rolled_back = true;
-        // Its lists of runs were restored, too.
-        manager.robbed_at = manager.robbed_at.take().map(|_| BTreeMap::new());
-        // It knows the alerts from before the backup. What was being delivered then is sent
-        // again.
+        // The run logs were restored too.
+        manager.run_ends_at_loss = manager.run_ends_at_loss.take().map(|_| BTreeMap::new());
+        // The manager knows only the alerts from before the backup, and resends the one that was in
+        // flight.
         manager.notified = past.notified;
         self.acked.retain(|(of, _), _| *of != m);
         self.acked.extend(past.acked);
@@ -511,11 +515,11 @@ impl Truth {
 impl Fleet {
     /// Checks that no agent has lost or deleted records that one of its managers may lack, and that
     /// each uses a whole configuration.
-    pub fn look_at_agents(&mut self) -> Found {
+    pub fn check_agents(&mut self) -> CheckResult {
         for (a, host) in self.agents.iter().enumerate() {
             let Some(agent) = &host.program else { continue };
             let truth = &self.truth.agents[a];
-            if truth.robbed {
+            if truth.is_spool_damaged {
                 continue;
             }
             let ranges = agent.ranges();
@@ -524,13 +528,13 @@ impl Fleet {
                 let lacking = |m: &&usize| acked(**m, epoch).unwrap_or(0) < through;
                 truth.known.iter().find(lacking).copied()
             };
-            // After a power cut, or for lack of room, all records of a run may be gone. The agent
-            // still knows where it ended.
-            let little_room = self.truth.little_room;
-            let may_go = truth.lossy || little_room;
+            // After a power cut or a shortage of space, all records of a run may be gone, but the
+            // agent still knows where the run ended.
+            let has_small_spool = self.truth.has_small_spool;
+            let may_go = truth.lossy || has_small_spool;
             let gone = |range: &&EpochRange| may_go && range.first > range.last;
-            // With little room, the oldest records may go.
-            let known = truth.known.iter().filter(|_| !little_room);
+            // A small spool may drop its oldest records.
+            let known = truth.known.iter().filter(|_| !has_small_spool);
             for m in known.copied() {
                 let held = agent.ranges_for(&self.managers[m].name).into_iter();
                 for (range, after) in held.filter(|(range, _)| !gone(&range)) {
@@ -566,12 +570,13 @@ impl Fleet {
     }
 
     /// Checks, before manager `m` starts, that its disk has everything that it has acknowledged.
-    pub fn look_at_histories(&mut self, m: usize) -> Found {
-        self.look_at_outages(m)?;
+    pub fn check_histories(&mut self, m: usize) -> CheckResult {
         let last = stored_last(&self.managers[m].dir)?;
-        let robbed_of = &self.truth.managers[m].robbed_of;
+        let damaged_runs = &self.truth.managers[m].damaged_runs;
         let acked = self.truth.acked.iter();
-        for ((_, epoch), acked) in acked.filter(|((of, e), _)| *of == m && !robbed_of.contains(e)) {
+        for ((_, epoch), acked) in
+            acked.filter(|((of, e), _)| *of == m && !damaged_runs.contains(e))
+        {
             let holds = last.get(epoch).copied().unwrap_or(0);
             if holds < *acked {
                 return Err(format!(
@@ -582,21 +587,20 @@ impl Fleet {
         Ok(())
     }
 
-    /// Checks, before manager `m` starts, that it knows all the outages that its receiver was notified
-    /// of. Otherwise it would give their numbers to others.
-    fn look_at_outages(&self, m: usize) -> Found {
-        let dir = &self.managers[m].dir;
-        let number = |file: &str, key: &str| {
-            let text = files::read_bounded(&dir.join(file), 1 << 24).ok()?;
-            json::parse(&text).ok()?.field::<Option<u64>>(key).ok()?
+    /// Checks, just after manager `m` has started, that its receivers are not ahead of the saved
+    /// outages. They would skip the next outages, which get numbers that they regard as reported.
+    pub fn check_outage_numbers(&self, m: usize) -> CheckResult {
+        let host = &self.managers[m];
+        let saved_number = |file: &str| {
+            let text = files::read_bounded(&host.dir.join(file), 1 << 24).ok()?;
+            let line = text.split(|byte| *byte == b'\n').next()?;
+            json::parse(line).ok()?.field::<Option<u64>>("ended").ok()?
         };
-        let known = number("events.json", "ended").unwrap_or(0);
-        let notified = ["ended_notified", "ended_in_flight"];
-        let notified = notified.into_iter().filter_map(|key| number("alerts/log.json", key));
-        let notified = notified.max().unwrap_or(0);
-        if notified > known && !self.truth.managers[m].notified.forgetful {
+        let saved = saved_number("events.spare").or(saved_number("events.json")).unwrap_or(0);
+        let notified = host.program.as_ref().map_or(0, SimManager::last_notified_outage);
+        if notified > saved {
             return Err(format!(
-                "manager {m} knows {known} past outages, and its receiver was notified of {notified}"
+                "manager {m} has saved {saved} past outages, but its receiver is at number {notified}"
             ));
         }
         Ok(())
@@ -604,17 +608,17 @@ impl Fleet {
 
     /// Whether the fleet has recovered: all agents are connected and configured, and all their
     /// records are fetched.
-    pub fn in_order(&self) -> bool {
-        self.disorders().next().is_none()
+    pub fn has_recovered(&self) -> bool {
+        self.recovery_problems().next().is_none()
     }
 
-    /// What is still missing for that.
-    pub fn disorder(&self) -> String {
-        let all: Vec<String> = self.disorders().collect();
+    /// Describes how the fleet has not recovered yet.
+    pub fn describe_recovery(&self) -> String {
+        let all: Vec<String> = self.recovery_problems().collect();
         format!("in a calm: {}", all.join("; "))
     }
 
-    fn disorders(&self) -> impl Iterator<Item = String> {
+    fn recovery_problems(&self) -> impl Iterator<Item = String> {
         let pairs =
             (0..self.managers.len()).flat_map(|m| (0..self.agents.len()).map(move |a| (m, a)));
         pairs.filter_map(|(m, a)| {
@@ -629,15 +633,15 @@ impl Fleet {
     }
 
     /// Checks that each manager has the right states, and has sent the right alerts.
-    pub fn look_at_calm(&mut self) -> Found {
-        self.look_at_agents()?;
+    pub fn check_calm(&mut self) -> CheckResult {
+        self.check_agents()?;
         for (m, host) in self.managers.iter().enumerate() {
             host.enter();
             let Some(manager) = &host.program else {
                 continue;
             };
             let is_up = |name: &Name| self.truth.up[number(name).expect("one of the operator's")];
-            // It fails with something that it depends on.
+            // Whether the target is down together with its dependency.
             let is_hidden = |name: &Name| {
                 let depends = number(name).is_some_and(|t| self.operator.depends(t));
                 depends && !self.truth.up[0] && !is_up(name)
@@ -649,8 +653,8 @@ impl Fleet {
                 host.enter();
                 let known = manager.clock_offset_ms(&agent.name).unwrap_or(0);
                 let off = theirs.0 as i64 - ours.0 as i64 - known;
-                // To a manager, a late beat looks like a clock that is behind. So the offset may be
-                // 30 s too high, and beats come only every 10 s.
+                // To a manager, a late keepalive looks like a slow clock. Keepalives may be 30 s
+                // late, and are sent only every 10 s.
                 if !(-41_000..=8_000).contains(&off) {
                     let name = &agent.name;
                     return Err(format!(
@@ -676,10 +680,13 @@ impl Fleet {
             for (target, state, is_flapping) in manager.verdicts().into_iter().filter(ours) {
                 let due = is_up(&target);
                 let notified = &self.truth.managers[m].notified;
-                let reported = notified.state(&Subject::Target(first_name(&target)));
+                let subject = Subject::Target(first_name(&target));
+                let reported = notified.state(&subject);
                 // A flapping target is reported once, until it is steady.
                 let is_flapping = is_flapping || reported == "flapping";
-                let is_right = notified.forgetful || is_flapping || (reported == "up") == due;
+                // A manager can't correct an alert that it doesn't know it has sent.
+                let is_exempt = is_flapping || notified.is_forgotten(&subject);
+                let is_right = is_exempt || (reported == "up") == due;
                 if (state == State::Up) != due || !is_right {
                     let is = state.as_str();
                     return Err(format!(

@@ -8,8 +8,8 @@ use crate::manager::store::run_log::{self, KnownRun, Runs};
 use crate::model::Epoch;
 use crate::sys::files;
 
-/// The last number of each epoch that the manager with the directory `data` has stored. It may
-/// have deleted that record since.
+/// Returns the last sequence number of each epoch that was stored in the data directory `data`,
+/// including records that have since been deleted.
 pub fn stored_last(data: &Path) -> Result<BTreeMap<Epoch, u64>, String> {
     let root = data.join("history");
     let mut last = BTreeMap::new();
@@ -27,7 +27,7 @@ pub fn stored_last(data: &Path) -> Result<BTreeMap<Epoch, u64>, String> {
     Ok(last)
 }
 
-/// The runs of which the manager has deleted something.
+/// Returns the runs from which the manager has deleted records.
 pub fn deleted(data: &Path) -> impl Iterator<Item = KnownRun> {
     let ids = run_log::agents(data).unwrap_or_default().into_iter();
     let lists = ids.filter_map(|id| Some(Runs::read(&run_log::path(data, id)).ok()?.0));

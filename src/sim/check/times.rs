@@ -11,30 +11,31 @@ use crate::model::{Epoch, Mono, Name, Wall};
 use crate::sys::clock;
 use crate::sys::clock::steady::NEVER_SET;
 
-/// The largest error in milliseconds. Beats may be late, and small offsets are not corrected.
-const OFF_MAX: i64 = 10_000;
-/// The same for what a boot without any clock measured. The next one may begin this much later.
-const ESTIMATE_OFF_MAX: i64 = 200_000;
+/// Maximum error, in milliseconds. Keepalives may be late, and small offsets are not corrected.
+const ERROR_MAX_MS: i64 = 10_000;
+/// Maximum error for a boot without a clock. Its results are placed just before the next boot,
+/// which may have begun this much later.
+const ESTIMATE_ERROR_MAX_MS: i64 = 200_000;
 
-/// When each result was measured, and which boots of an agent's host each manager has met.
+/// The true time of each result, and the boots of agents' hosts that each manager has seen.
 #[derive(Debug, Default)]
 pub struct Times {
     made: BTreeMap<(Epoch, Name, Wall), (Mono, u64)>,
     met: Met,
-    /// The same at the last backup of each manager.
+    /// The value of `met` at each manager's last backup.
     backed_up: BTreeMap<usize, Met>,
 }
 
-/// Agents, the boots of their hosts, and managers.
+/// The connections that were made, as (agent, boot count, manager).
 type Met = BTreeSet<(usize, u64, usize)>;
 
 impl Times {
-    /// An agent begins a probe in its run `epoch`. Its host has started so often.
+    /// Records the start of a probe, given the agent's epoch and its host's boot count.
     pub fn probed(&mut self, epoch: Epoch, boot: u64, target: &Name) {
         self.made.insert((epoch, target.clone(), clock::wall()), (clock::mono(), boot));
     }
 
-    /// A manager has connected to an agent.
+    /// Records that manager `m` has connected to agent `a`.
     pub fn met(&mut self, a: usize, boot: u64, m: usize) {
         self.met.insert((a, boot, m));
     }
@@ -43,15 +44,16 @@ impl Times {
         self.backed_up.insert(m, self.met.iter().filter(|met| met.2 == m).copied().collect());
     }
 
-    /// A manager was restored from its last backup. It has forgotten the boots since then.
+    /// Forgets the boots that manager `m` has seen since its last backup.
     pub fn roll_back(&mut self, m: usize) {
         if let Some(known) = self.backed_up.get(&m) {
             self.met.retain(|met| met.2 != m || known.contains(met));
         }
     }
 
-    /// Compares the times that follow from the data directory of manager `m`, where it is `now`.
-    pub fn look(&self, m: usize, data: &Path, now: Wall) -> Result<(), String> {
+    /// Compares the corrected times in manager `m`'s data directory with the true ones. `now` is
+    /// that manager's current time.
+    pub fn check(&self, m: usize, data: &Path, now: Wall) -> Result<(), String> {
         for (agent, id, dir) in replay::histories(data).map_err(|error| error.to_string())? {
             let Some(a) = agent.as_str().strip_prefix("agent-").and_then(|a| a.parse().ok()) else {
                 continue;
@@ -59,7 +61,7 @@ impl Times {
             let state = AgentState::load(data, &agent).map_err(|error| error.to_string())?;
             let clocks = Clocks::new(&state, id);
             let mut found = Ok(());
-            // A gap may have been a setting of the clock. Then nothing tells until the next one.
+            // A gap may hide a clock step, so times are unknown until the next clock record.
             let mut has_gap = false;
             let each = |epoch, line: &[u8]| {
                 let (seq, sample) = match Record::parse(line) {
@@ -73,14 +75,14 @@ impl Times {
                     return;
                 };
                 let most = match self.met.contains(&(a, *boot, m)) {
-                    true => OFF_MAX,
-                    false if sample.at < NEVER_SET => ESTIMATE_OFF_MAX,
-                    // Nothing tells whether that clock was right.
+                    true => ERROR_MAX_MS,
+                    false if sample.at < NEVER_SET => ESTIMATE_ERROR_MAX_MS,
+                    // The manager can't know whether that clock was correct.
                     false => return,
                 };
                 let truth = now.before(clock::mono().since(*made));
-                let told = clocks.manager_time(epoch, seq, sample.at);
-                let off = told.0 as i64 - truth.0 as i64;
+                let corrected = clocks.manager_time(epoch, seq, sample.at);
+                let off = corrected.0 as i64 - truth.0 as i64;
                 if off.abs() > most && found.is_ok() {
                     found = Err(format!(
                         "manager {m} misdates record {seq} of epoch {epoch} of {agent} by {off} ms; it knows {:?}, {:?}",

@@ -64,7 +64,7 @@ struct Faults {
 
 type SharedFaults = Arc<Mutex<Faults>>;
 
-/// How many operations it takes to replace a small file.
+/// The number of operations needed to replace a small file.
 const SMALL_FILE: u64 = 4;
 
 /// A disk failure mode.
@@ -132,7 +132,7 @@ pub fn beside(job: impl FnOnce()) {
     with(|disk| disk.faults.lock().expect("faults").took = before);
 }
 
-/// Whether [`took`] would return anything.
+/// Returns whether an fsync has taken any time since the last call of [`took`].
 pub fn is_awaited() -> bool {
     with(|disk| !disk.faults.lock().expect("faults").took.is_zero()).unwrap_or_default()
 }
@@ -141,7 +141,7 @@ fn not_found() -> io::Error {
     io::ErrorKind::NotFound.into()
 }
 
-/// Counts an operation of the host that has `path`. Fails if its disk does.
+/// Counts an operation on the disk that contains `path`, and fails if that disk is failing.
 fn spend(faults: &SharedFaults, path: &Path) -> io::Result<()> {
     let mut faults = faults.lock().expect("faults");
     for (host, (left, failing)) in faults.failing.iter_mut() {
@@ -336,9 +336,9 @@ impl Disk {
     }
 
     /// Sets the free space of the disk at `root`, and whether the disk reports it.
-    pub fn leave(&mut self, root: &Path, free: u64, is_told: bool) {
+    pub fn leave(&mut self, root: &Path, free: u64, is_reported: bool) {
         let mut faults = self.faults.lock().expect("faults");
-        faults.free.insert(root.to_path_buf(), (free, is_told));
+        faults.free.insert(root.to_path_buf(), (free, is_reported));
     }
 
     /// Sets the fsync latency of the disk at `root`. The clock does not advance during an fsync;
@@ -347,7 +347,7 @@ impl Disk {
         self.faults.lock().expect("faults").slow.insert(root.to_path_buf(), takes);
     }
 
-    /// How long a sync takes on the disk of the host below `root`.
+    /// Returns the fsync latency of the disk at `root`.
     pub fn sync_takes(&self, root: &Path) -> Duration {
         let faults = self.faults.lock().expect("faults");
         faults.slow.get(root).copied().unwrap_or_default()
@@ -681,7 +681,7 @@ pub fn size(dir: &Path) -> Option<u64> {
     let simulated = |disk: &mut Disk| {
         let faults = disk.faults.lock().expect("faults");
         let host = faults.free.iter().find(|(host, _)| dir.starts_with(host));
-        let (host, (free, _)) = host.filter(|(_, (_, is_told))| *is_told)?;
+        let (host, (free, _)) = host.filter(|(_, (_, is_reported))| *is_reported)?;
         let taken = disk.names.iter().filter(|(path, _)| path.starts_with(host));
         Some(free + taken.map(|(_, node)| lock(node).bytes.len() as u64).sum::<u64>())
     };

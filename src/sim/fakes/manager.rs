@@ -118,24 +118,25 @@ impl SimManager {
     /// bytes.
     pub fn read_all(&self) -> usize {
         let (data, fleet, now) = (self.core.data(), self.core.fleet(), self.now());
-        let mut told = 0;
+        let mut output_bytes = 0;
         for (since, until) in [(0, 1), (0, now.0), (0, Wall::LAST.0), (now.0 - 1, now.0)] {
             let (since, until) = (Wall(since), Wall(until));
             let report = report::run(data, &fleet, since, until).unwrap();
-            told += report.json().len() + report.text().len();
-            told += export::exported_bytes(data, Span { from: since, until });
+            output_bytes += report.json().len() + report.text().len();
+            output_bytes += export::exported_bytes(data, Span { from: since, until });
         }
         let audit = audit::run(data).unwrap();
         assert!(audit.ok(), "{}", audit.text());
         let snapshot = self.core.board().snapshot(now);
-        told += json::status(&snapshot, &[], &[]).len() + tables(&snapshot, &[], &[], 80).len();
+        output_bytes +=
+            json::status(&snapshot, &[], &[]).len() + tables(&snapshot, &[], &[], 80).len();
         let trends = Trends::of(&self.core);
         for path in
             ["/", "/?by=day", "/target/web", "/metrics", "/api/v1/status", "/api/v1/targets/web"]
         {
-            told += web::simulated::look(&self.core, &trends, path).len();
+            output_bytes += web::simulated::look(&self.core, &trends, path).len();
         }
-        told
+        output_bytes
     }
 
     /// Returns the report for all time before `until`.
@@ -224,6 +225,11 @@ impl SimManager {
         }
     }
 
+    /// Returns whether the receivers are blocked on a slow disk.
+    pub fn is_waiting_for_disk(&self) -> bool {
+        self.saved_at > clock::mono()
+    }
+
     /// Completes the fsyncs that the background threads would have finished by now.
     pub fn end_syncs(&mut self, now: Mono) {
         let takes = disk::with(|disk| disk.sync_takes(self.core.data())).unwrap_or_default();
@@ -247,6 +253,13 @@ impl SimManager {
     /// Returns whether the last delivery to any receiver failed.
     pub fn fails_to_notify(&self) -> bool {
         self.core.receivers.all().iter().any(|receiver| receiver.state.failing.is_some())
+    }
+
+    /// Returns the number of the last finished outage that a receiver has been or is being sent.
+    pub fn last_notified_outage(&self) -> u64 {
+        let receivers = self.core.receivers.all().into_iter();
+        let numbers = receivers.flat_map(|r| [r.state.ended_notified, r.state.ended_in_flight]);
+        numbers.flatten().max().unwrap_or(0)
     }
 
     /// Returns the board's view of each row.

@@ -72,11 +72,23 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     assert!(files::exists(&manager.data().join("events.json")));
 }
 
+/// The next outage will be number 1, which the receiver would otherwise skip.
+#[test]
+fn a_receiver_is_not_ahead_of_a_lost_list_of_outages() {
+    let (_time, _disk) = (clock::simulated::start(1), disk::start());
+    let manager = manager();
+    let saved = ReceiverState { ended_notified: Some(7), ..ReceiverState::default() };
+    StateFile::new(manager.data().join("alerts/ops.json"), "state").save(&saved).unwrap();
+    let running =
+        Running::load(&manager, rule("ops", "http://127.0.0.1:9/"), Selection::default()).unwrap();
+    assert_eq!(lock(&running.receiver).state.ended_notified, Some(0));
+}
+
 /// This also holds across restarts. A failure at a new URL is reported again.
 #[test]
 fn others_hear_once_that_a_receiver_refuses_everything() {
     let (_time, _disk) = (clock::simulated::start(1), disk::start());
-    let (manager, mut board, mut told) = (manager(), Board::default(), Vec::new());
+    let (manager, mut board, mut notified) = (manager(), Board::default(), Vec::new());
     let web = "web".parse().unwrap();
     let change = Change::outage(web, Wall(1), Wall(2));
     let event =
@@ -119,12 +131,13 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
                         });
                     }
                     let is_other = rule.name.as_str() == "ops";
-                    told.extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));
+                    notified
+                        .extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));
                     Ok(Receipt::default())
                 };
                 while running.turn(&manager, &mut send).is_none() {}
             }
         }
-        assert_eq!(std::mem::take(&mut told), expected, "{url}");
+        assert_eq!(std::mem::take(&mut notified), expected, "{url}");
     }
 }
