@@ -2,7 +2,8 @@
 //! `--http` address, and a manager serves it for its built-in agent.
 //!
 //! The secret is the only credential, so the route is exempt from the status page's access control.
-//! The path suffixes are compatible with the Healthchecks service.
+//! The path suffixes are compatible with the Healthchecks service, and the queries with Uptime Kuma
+//! and Gatus.
 
 use std::sync::Arc;
 
@@ -11,6 +12,41 @@ use crate::model::heartbeat::PATH_PREFIX;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request};
 use crate::probe::heartbeat::CheckIn;
+
+/// Lowercase parts of the `User-Agent` with which chat services and crawlers fetch a link that
+/// somebody has posted. A general word such as `bot` would also match real jobs.
+const PREVIEW_FETCHERS: [&str; 28] = [
+    "applebot",
+    "bingbot",
+    "bingpreview",
+    "bluesky cardyb",
+    "discordbot",
+    "embedly",
+    "facebookexternalhit",
+    "google-pagerenderer",
+    "googlebot",
+    "iframely",
+    "kakaotalk-scrap",
+    "linkedinbot",
+    "mastodon/",
+    "mattermost-bot",
+    "microsoftpreview",
+    "redditbot",
+    "rocket.chat",
+    "skypeuripreview",
+    "slack-imgproxy",
+    "slackbot",
+    "snap url preview",
+    "synapse (bot",
+    "telegrambot",
+    "twitterbot",
+    "viber",
+    "vkshare",
+    "whatsapp/",
+    "zulipurlpreview",
+];
+/// The headers with which browsers mark a request that the user has not asked for yet.
+const PURPOSE_HEADERS: [&str; 4] = ["sec-purpose", "purpose", "x-purpose", "x-moz"];
 
 /// A handle that lets an HTTP server pass check-ins from monitored jobs to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
@@ -30,22 +66,48 @@ impl HeartbeatRoute {
         }
         let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
         let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
-        let call = parse_suffix(suffix);
-        // Verify the secret even if the path's suffix is invalid, so that an unknown secret always
-        // gets a 404. For an invalid suffix, pass `CheckIn::Start`, which changes no state.
-        if !self.0.receive_heartbeat(secret, call.unwrap_or(CheckIn::Start)) {
+        let check_in = parse_check_in(suffix, request);
+        // Verify the secret even if the request is no check-in, so that an unknown secret always
+        // gets a 404. `CheckIn::Start` changes no state.
+        if !self.0.receive_heartbeat(secret, *check_in.as_ref().unwrap_or(&CheckIn::Start)) {
             return HeartbeatRoute::not_found();
         }
-        match call {
-            Some(_) => Reply::text(200, "OK"),
-            None => Reply::text(400, "expected an exit code, fail or start after the secret"),
-        }
+        check_in.err().unwrap_or_else(|| Reply::text(200, "OK"))
     }
 
     /// Returns the response to a request whose URL contains an unknown secret.
     pub fn not_found() -> Reply {
         Reply::text(404, "no heartbeat has this URL; tcpmon-manager status NAME prints the URL")
     }
+}
+
+/// Returns what a request reports, or the response to send if it is no check-in. `suffix` is the
+/// part of its path after the secret.
+fn parse_check_in(suffix: &str, request: &Request) -> Result<CheckIn, Reply> {
+    if is_preview(request) {
+        return Err(Reply::text(200, "ignored: a link preview or prefetch is not a check-in"));
+    }
+    match parse_suffix(suffix) {
+        Some(CheckIn::Success) if query_reports_failure(request) => Ok(CheckIn::Failure(None)),
+        Some(check_in) => Ok(check_in),
+        None => Err(Reply::text(400, "expected an exit code, fail or start after the secret")),
+    }
+}
+
+fn is_preview(request: &Request) -> bool {
+    let header = |name| request.header(name).unwrap_or_default().to_ascii_lowercase();
+    let user_agent = header("user-agent");
+    let is_speculative = |purpose: String| purpose.contains("prefetch") || purpose == "preview";
+    PREVIEW_FETCHERS.iter().any(|fetcher| user_agent.contains(fetcher))
+        || PURPOSE_HEADERS.into_iter().map(header).any(is_speculative)
+}
+
+fn query_reports_failure(request: &Request) -> bool {
+    request.query.iter().any(|(name, value)| match name.as_str() {
+        "status" => value.eq_ignore_ascii_case("down"),
+        "success" => value.eq_ignore_ascii_case("false"),
+        _ => false,
+    })
 }
 
 /// Parses the part of the path that follows the secret and its slash.
@@ -73,6 +135,53 @@ fn parse_exit_code(text: &str) -> Option<CheckIn> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Returns what a request reports, or the status of the response if it is no check-in.
+    fn report(suffix: &str, query: &str, header: &str) -> Result<CheckIn, u16> {
+        let head = format!("GET /beat/secret/{suffix}?{query} HTTP/1.1\r\n{header}\r\n\r\n");
+        let request = Request::parse(head.as_bytes()).unwrap();
+        parse_check_in(suffix, &request).map_err(|reply| reply.status)
+    }
+
+    #[test]
+    fn a_query_can_turn_a_success_into_a_failure() {
+        for (suffix, query, expected) in [
+            ("", "status=up&msg=OK&ping=", CheckIn::Success),
+            ("", "success=true&error=status%3Ddown", CheckIn::Success),
+            ("", "msg=disk+93%&status=down", CheckIn::Failure(None)),
+            ("", "status=up&status=DOWN", CheckIn::Failure(None)),
+            ("0", "success=False", CheckIn::Failure(None)),
+            ("3", "status=up", CheckIn::Failure(Some(3))),
+            ("3", "status=down", CheckIn::Failure(Some(3))),
+            ("start", "status=down", CheckIn::Start),
+        ] {
+            assert_eq!(report(suffix, query, "Host: a"), Ok(expected), "{suffix}?{query}");
+        }
+    }
+
+    #[test]
+    fn previews_and_prefetches_are_ignored_but_jobs_and_people_are_not() {
+        for header in [
+            "User-Agent: Slackbot-LinkExpanding 1.0 (+https://api.slack.com/robots)",
+            "User-Agent: Mozilla/5.0 (Windows NT 6.1; WOW64) SkypeUriPreview Preview/0.5",
+            "User-Agent: WhatsApp/2",
+            "Sec-Purpose: prefetch;prerender",
+            "X-Purpose: preview",
+            "X-Moz: prefetch",
+        ] {
+            for suffix in ["", "fail", "$"] {
+                assert_eq!(report(suffix, "", header), Err(200), "{header}");
+            }
+        }
+        for name in [
+            "curl/8.5.0",
+            "certbot-hook/1",
+            "Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1",
+            "Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0",
+        ] {
+            assert_eq!(report("", "", &format!("User-Agent: {name}")), Ok(CheckIn::Success));
+        }
+    }
 
     #[test]
     fn the_suffix_says_how_the_job_ended() {

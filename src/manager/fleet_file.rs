@@ -340,6 +340,12 @@ fn load_zones(fleet: &mut Fleet, problems: &mut Problems) {
             problems.report(format_args!("groups[{index}].zone"), || error.to_string());
         }
     }
+    for (index, target) in fleet.targets.iter_mut().enumerate() {
+        let Some(cron) = target.kind.cron_mut() else { continue };
+        if let Err(error) = load_zone(&mut cron.zone, &mut loader) {
+            problems.report(format_args!("targets[{index}].zone"), || error.to_string());
+        }
+    }
     load_window_zones(&mut fleet.maintenance, &mut loader, problems);
 }
 

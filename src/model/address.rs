@@ -1,12 +1,14 @@
-//! A target's address as users write and see it: `HOST:PORT`, `ping://HOST`, `dns://SERVER/NAME`
-//! or `heartbeat:PERIOD`.
+//! A target's address as users write and see it: `HOST:PORT`, `ping://HOST`, `dns://SERVER/NAME`,
+//! `heartbeat:PERIOD` or `heartbeat:SCHEDULE`.
 
 use std::fmt;
 
 use std::net::Ipv4Addr;
 use std::str::FromStr;
+use std::sync::Arc;
 
-use super::heartbeat::PERIOD;
+use super::cron::Cron;
+use super::heartbeat::{CronHeartbeat, PERIOD};
 use super::{CheckKind, DnsCheck, Heartbeat};
 use crate::base::json::text_fields;
 use crate::base::text::QUOTES;
@@ -20,8 +22,7 @@ const DNS_PORT: u16 = 53;
 const PING_EXPECTED: &str = "expected ping://HOST without a port, such as \"ping://10.0.0.7\"";
 const DNS_EXPECTED: &str = "expected dns://SERVER/NAME such as \"dns://10.0.0.2/example.org\"";
 
-const HEARTBEAT_EXPECTED: &str =
-    "expected heartbeat:PERIOD with a period from 5s to 366d, such as \"heartbeat:1d\"";
+const HEARTBEAT_EXPECTED: &str = "expected heartbeat:PERIOD with a period from 5s to 366d, such as \"heartbeat:1d\", or a cron schedule such as \"heartbeat:30 2 * * 1-5\"";
 
 /// A target's full address: an endpoint (host and port) and the kind of check to run on it.
 ///
@@ -44,6 +45,7 @@ impl TargetAddress {
         match &mut kind {
             CheckKind::Dns(check) => check.answer = None,
             CheckKind::Heartbeat(heartbeat) => *heartbeat = Heartbeat::new(heartbeat.period),
+            CheckKind::Cron(cron) => *cron = Arc::new(CronHeartbeat::new(cron.schedule.clone())),
             _ => {}
         }
         TargetAddress { endpoint: endpoint.clone(), kind }
@@ -55,8 +57,8 @@ impl TargetAddress {
         Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
     }
 
-    /// Extracts `PERIOD` from `heartbeat:PERIOD`, without validating it. Returns `None` for any
-    /// other text, including a `host:port` address whose host is named `heartbeat`.
+    /// Extracts the period or schedule after `heartbeat:`, without validating it. Returns `None` for
+    /// any other text, including a `host:port` address whose host is named `heartbeat`.
     pub(crate) fn heartbeat_period(text: &str) -> Option<&str> {
         let (scheme, period) = text.split_once(':')?;
         let is_port = period.bytes().all(|byte| byte.is_ascii_digit());
@@ -64,6 +66,10 @@ impl TargetAddress {
     }
 
     fn heartbeat(period: &str) -> Result<TargetAddress, String> {
+        if Cron::resembles(period) {
+            let kind = CheckKind::Cron(Arc::new(CronHeartbeat::new(period.parse()?)));
+            return Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind });
+        }
         let period = parse_duration(period).ok().filter(|period| PERIOD.contains(period));
         let kind = CheckKind::Heartbeat(Heartbeat::new(period.ok_or(HEARTBEAT_EXPECTED)?));
         Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind })
@@ -133,6 +139,7 @@ impl fmt::Display for TargetAddress {
             CheckKind::Heartbeat(heartbeat) => {
                 f.pad(&format!("heartbeat:{}", format_duration(heartbeat.period)))
             }
+            CheckKind::Cron(cron) => f.pad(&format!("heartbeat:{}", cron.schedule)),
             _ => endpoint.fmt(f),
         }
     }
@@ -148,6 +155,8 @@ mod tests {
             ("db:5432", "db:5432", "db:5432"),
             ("ping:80", "ping:80", "ping:80"),
             ("dns:53", "dns:53", "dns:53"),
+            ("Heartbeat: 0,30  2 * * Mon", "heartbeat:0,30 2 * * Mon", "heartbeat.localhost:1"),
+            ("heartbeat:@daily", "heartbeat:@daily", "heartbeat.localhost:1"),
             ("ping://10.0.0.7", "ping://10.0.0.7", "10.0.0.7:7"),
             ("ICMP://printer.lan/", "ping://printer.lan", "printer.lan:7"),
             ("ping://2001:db8::7", "ping://[2001:db8::7]", "[2001:db8::7]:7"),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::heartbeat::{CheckInSettings, CronHeartbeat, Timing};
 use super::http::HttpCheck;
 use super::{DnsCheck, FailureKind, Heartbeat};
 
@@ -24,6 +25,8 @@ pub enum CheckKind {
     /// Waits for check-ins (HTTP requests) from an external job. The target's address is a
     /// placeholder.
     Heartbeat(Heartbeat),
+    /// A `Heartbeat` whose check-ins are due on a cron schedule instead of once per period.
+    Cron(Arc<CronHeartbeat>),
 }
 
 impl CheckKind {
@@ -34,7 +37,7 @@ impl CheckKind {
     pub(crate) fn uses_network(&self) -> bool {
         match self {
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
-            Self::Heartbeat(_) => false,
+            Self::Heartbeat(_) | Self::Cron(_) => false,
         }
     }
 
@@ -42,7 +45,7 @@ impl CheckKind {
     pub(crate) fn needs_line(&self) -> bool {
         match self {
             Self::Dns(_) => true,
-            Self::Tcp | Self::Ping | Self::Http(_) | Self::Heartbeat(_) => false,
+            Self::Tcp | Self::Ping | Self::Http(_) | Self::Heartbeat(_) | Self::Cron(_) => false,
         }
     }
 
@@ -53,7 +56,7 @@ impl CheckKind {
     pub(crate) fn uses_tcp(&self) -> bool {
         match self {
             Self::Tcp | Self::Http(_) => true,
-            Self::Ping | Self::Dns(_) | Self::Heartbeat(_) => false,
+            Self::Ping | Self::Dns(_) | Self::Heartbeat(_) | Self::Cron(_) => false,
         }
     }
 
@@ -61,7 +64,7 @@ impl CheckKind {
     pub(crate) fn has_port(&self) -> bool {
         match self {
             Self::Tcp | Self::Dns(_) | Self::Http(_) => true,
-            Self::Ping | Self::Heartbeat(_) => false,
+            Self::Ping | Self::Heartbeat(_) | Self::Cron(_) => false,
         }
     }
 
@@ -69,7 +72,7 @@ impl CheckKind {
     pub(crate) fn measures_latency(&self) -> bool {
         match self {
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
-            Self::Heartbeat(_) => false,
+            Self::Heartbeat(_) | Self::Cron(_) => false,
         }
     }
 
@@ -78,7 +81,7 @@ impl CheckKind {
     pub(crate) fn has_probe_settings(&self) -> bool {
         match self {
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
-            Self::Heartbeat(_) => false,
+            Self::Heartbeat(_) | Self::Cron(_) => false,
         }
     }
 
@@ -88,7 +91,7 @@ impl CheckKind {
     /// early, because it may be scheduled for the very moment at which that state changes.
     pub(crate) fn reads_local_state(&self) -> bool {
         match self {
-            Self::Heartbeat(_) => true,
+            Self::Heartbeat(_) | Self::Cron(_) => true,
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
         }
     }
@@ -99,7 +102,7 @@ impl CheckKind {
     /// continuing it.
     pub(crate) fn starts_by_waiting(&self) -> bool {
         match self {
-            Self::Heartbeat(_) => true,
+            Self::Heartbeat(_) | Self::Cron(_) => true,
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
         }
     }
@@ -108,7 +111,7 @@ impl CheckKind {
     /// the target never has other locations to compare with.
     pub(crate) fn has_check_in_url(&self) -> bool {
         match self {
-            Self::Heartbeat(_) => true,
+            Self::Heartbeat(_) | Self::Cron(_) => true,
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
         }
     }
@@ -118,7 +121,7 @@ impl CheckKind {
     pub(crate) fn result_label(&self, why: Option<FailureKind>) -> Option<&'static str> {
         match self {
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => None,
-            Self::Heartbeat(_) => Some(match why {
+            Self::Heartbeat(_) | Self::Cron(_) => Some(match why {
                 None => "on time",
                 Some(FailureKind::Timeout) => "overdue",
                 Some(FailureKind::Mismatch) => "job failed",
@@ -127,10 +130,33 @@ impl CheckKind {
         }
     }
 
-    /// Returns the settings of a heartbeat, or `None` for any other kind.
-    pub(crate) fn heartbeat(&self) -> Option<&Heartbeat> {
+    /// Returns when a heartbeat's check-ins are due, or `None` for a kind without check-ins.
+    pub(crate) fn timing(&self) -> Option<Timing> {
         match self {
-            CheckKind::Heartbeat(heartbeat) => Some(heartbeat),
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => None,
+            Self::Heartbeat(heartbeat) => Some(Timing::Period(*heartbeat)),
+            Self::Cron(cron) => Some(Timing::Cron(Arc::clone(cron))),
+        }
+    }
+
+    /// Returns `None` for a kind without check-ins.
+    pub(crate) fn check_in_settings(&mut self) -> Option<CheckInSettings<'_>> {
+        match self {
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => None,
+            Self::Heartbeat(Heartbeat { grace, secret_hash, .. }) => {
+                Some(CheckInSettings { grace, secret_hash })
+            }
+            Self::Cron(cron) => {
+                let CronHeartbeat { grace, secret_hash, .. } = Arc::make_mut(cron);
+                Some(CheckInSettings { grace, secret_hash })
+            }
+        }
+    }
+
+    /// Returns the settings of a heartbeat with a cron schedule, or `None` for any other kind.
+    pub(crate) fn cron_mut(&mut self) -> Option<&mut CronHeartbeat> {
+        match self {
+            Self::Cron(cron) => Some(Arc::make_mut(cron)),
             _ => None,
         }
     }
@@ -139,6 +165,6 @@ impl CheckKind {
     /// being probed. A heartbeat has no latency, and its state does not depend on the agent's
     /// uplink.
     pub(crate) fn is_heartbeat(&self) -> bool {
-        self.heartbeat().is_some()
+        self.has_check_in_url()
     }
 }

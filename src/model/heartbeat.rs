@@ -1,19 +1,23 @@
-//! The settings of a heartbeat: a target that is not probed, but instead sends periodic check-ins
-//! (HTTP requests) to an agent.
+//! The settings of a heartbeat: a target that is not probed, but instead sends check-ins (HTTP
+//! requests) to an agent, either once per period or after each start of a cron schedule.
 
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::FailureKind;
+use super::cron::Cron;
+use super::{FailureKind, Wall};
 use crate::base::crypto::sha256;
-use crate::base::units::{Host, HostPort};
+use crate::base::time_zone::Zone;
+use crate::base::units::{Host, HostPort, format_duration};
 
 const YEAR: Duration = Duration::from_secs(366 * 86_400);
 pub(crate) const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEAR;
 pub(crate) const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
+const DEFAULT_CRON_GRACE: Duration = Duration::from_secs(3600);
 
 /// How often the receiving agent records a heartbeat's state, regardless of the heartbeat's period.
 /// Managers therefore get results at the same rate as for a probed target, and need no special case
@@ -64,6 +68,77 @@ impl Heartbeat {
     pub(crate) fn endpoint() -> HostPort {
         HostPort { host: Host::Name("heartbeat.localhost".into()), port: 1 }
     }
+}
+
+/// The settings of a heartbeat whose job runs on a cron schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct CronHeartbeat {
+    pub(crate) schedule: Cron,
+    /// The time zone of the schedule, or `None` for UTC.
+    pub(crate) zone: Option<Zone>,
+    /// How long after a start the check-in may arrive, or `None` for the default.
+    pub(crate) grace: Option<Duration>,
+    /// See [`Heartbeat::secret_hash`].
+    pub(crate) secret_hash: Option<SecretHash>,
+}
+
+impl CronHeartbeat {
+    pub(crate) fn new(schedule: Cron) -> CronHeartbeat {
+        CronHeartbeat { schedule, ..CronHeartbeat::default() }
+    }
+
+    pub(crate) fn effective_grace(&self) -> Duration {
+        self.grace.unwrap_or(DEFAULT_CRON_GRACE)
+    }
+
+    pub(crate) fn effective_zone(&self) -> Zone {
+        self.zone.clone().unwrap_or_default()
+    }
+
+    /// Returns the job's first start that is later than `after`, or `None` if there is none.
+    pub(crate) fn next_start(&self, after: Wall) -> Option<Wall> {
+        self.schedule.next_start(after, &self.effective_zone())
+    }
+}
+
+/// When a heartbeat's check-ins are due.
+#[derive(Debug, Clone)]
+pub(crate) enum Timing {
+    Period(Heartbeat),
+    Cron(Arc<CronHeartbeat>),
+}
+
+impl Timing {
+    pub fn secret_hash(&self) -> Option<SecretHash> {
+        match self {
+            Timing::Period(heartbeat) => heartbeat.secret_hash,
+            Timing::Cron(cron) => cron.secret_hash,
+        }
+    }
+
+    pub fn effective_grace(&self) -> Duration {
+        match self {
+            Timing::Period(heartbeat) => heartbeat.effective_grace(),
+            Timing::Cron(cron) => cron.effective_grace(),
+        }
+    }
+}
+
+/// Formats the timing as `every 1d, grace 1h` or `at 30 2 * * 1-5 in UTC, grace 1h`.
+impl fmt::Display for Timing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Timing::Period(heartbeat) => write!(f, "every {}", format_duration(heartbeat.period))?,
+            Timing::Cron(cron) => write!(f, "at {} in {}", cron.schedule, cron.effective_zone())?,
+        }
+        write!(f, ", grace {}", format_duration(self.effective_grace()))
+    }
+}
+
+/// The settings that heartbeats have regardless of their [`Timing`], borrowed for editing.
+pub(crate) struct CheckInSettings<'k> {
+    pub grace: &'k mut Option<Duration>,
+    pub secret_hash: &'k mut Option<SecretHash>,
 }
 
 /// Returns whether a failed result just means that the heartbeat is still waiting for its first

@@ -12,6 +12,7 @@ pub mod alert;
 mod certificate;
 mod check_kind;
 pub mod config;
+pub(crate) mod cron;
 mod dns_check;
 pub(crate) mod heartbeat;
 pub(crate) mod http;

@@ -70,7 +70,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         }
         CheckKind::Ping => ping::run(request)?,
         CheckKind::Dns(check) => dns::run(request, check)?,
-        CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
+        CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat.secret_hash),
+        CheckKind::Cron(cron) => heartbeat::run(request, cron.secret_hash),
     };
 
     if let Some(failure) = &mut sample.failure {

@@ -100,6 +100,32 @@ fn a_job_reports_its_exit_code_to_the_url_that_add_prints() {
 }
 
 #[test]
+fn a_cron_schedule_gets_the_zone_of_its_group_or_fleet() {
+    let site = Site::new(1);
+    write_fleet(
+        &site,
+        r#"{"zone":"Europe/Berlin","groups":[{"name":"east","zone":"Asia/Tokyo"}]}"#,
+    );
+    let mut manager = serve_http(&site);
+    let words = ["add", "backup=heartbeat:0,30 2 * * 1-5"];
+    let added = site.reading(&words);
+    assert!(added.contains("the schedule of backup is in Europe/Berlin"), "{added}");
+    assert!(site.reading(&words).contains("0 added, 1 already present"));
+    site.reading(&["add", "till=heartbeat:@daily", "--group", "east"]);
+    let fleet = fs::read_to_string(site.path("fleet.json")).unwrap();
+    assert!(fleet.contains(r#""cron": "@daily", "zone": "Asia/Tokyo""#), "{fleet}");
+
+    let url = Url::find(&added).unwrap();
+    get(url.server, "/target/backup").has("at 0,30 2 * * 1-5 in Europe/Berlin, grace 1h");
+    url.call("?status=down&msg=disk+93%");
+    manager.stderr.line("backup down from local: the job reported a failure");
+    get_with(url.server, &url.path, &[("User-Agent", "TelegramBot")]).has("ignored");
+    url.call("");
+    wait_for_output(&site, &["status"], "on time");
+    assert!(site.reading(&["status"]).contains("heartbeat:0,30 2 * * 1-5"));
+}
+
+#[test]
 fn a_missed_call_is_an_outage_until_the_next_one() {
     let site = Site::new(1);
     write_fleet(&site, r#"{"targets":[{"name":"sync","heartbeat":"5s","grace":"1s"}]}"#);

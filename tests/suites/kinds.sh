@@ -1,14 +1,14 @@
 #!/bin/sh
-# Checks ping targets with iputils, BusyBox, inetutils and toybox, and DNS targets with dnsmasq
-# Needs: root namespaces iproute2 nftables iputils-ping dnsmasq-base python3
-# For: src/net/ping src/net/dns src/probe/ping.rs src/probe/dns.rs src/probe/datagram.rs
+# Checks ping targets with iputils, BusyBox, inetutils and toybox, DNS targets with dnsmasq, and heartbeats with curl and wget
+# Needs: root namespaces mounts curl wget tzdata iproute2 nftables iputils-ping dnsmasq-base python3
+# For: src/net/ping src/net/dns src/probe/ping.rs src/probe/dns.rs src/probe/datagram.rs src/probe/heartbeat src/agent/heartbeat_route.rs
 # The optional argument is the directory of the programs.
 set -eu
 
 cd "$(dirname "$0")/../.."
 release=${1:-$(make -s programs)}
 near=tcpmon-near-$$ far=tcpmon-far-$$
-tools="ip nft ping apt-get dpkg dnsmasq setpriv sysctl python3"
+tools="ip nft ping apt-get dpkg dnsmasq setpriv sysctl python3 curl wget unshare"
 scenario=kinds
 . tests/netns-common.sh
 
@@ -167,4 +167,40 @@ kill -STOP "$dnsmasq"
 expect a down "no reply within"
 kill -CONT "$dnsmasq"
 expect a up
+stop
+
+# The agent has no time zone files. Two jobs start at the same minute in Nepal, while the manager is stopped.
+start "$near" agent unshare --mount sh -c 'mount -t tmpfs none /usr/share/zoneinfo && exec "$@"' - \
+    "$release/tcpmon-agent" --name site --listen 127.0.0.1:7000 --http 127.0.0.1:8080 --data "$dir/agent"
+starts_at=$((($(date +%s) + 100) / 60 * 60))
+cron="\"cron\": \"$(TZ=Asia/Kathmandu date -d "@$starts_at" '+%M %H * * %a')\", \"zone\": \"Asia/Kathmandu\", \"grace\": \"10s\""
+cat >"$dir/fleet.json" <<END
+{ "agents": [ { "name": "site", "address": "127.0.0.1:7000" } ],
+  "targets": [ { "name": "job", "heartbeat": "1d", "agents": ["site"] },
+               { "name": "punctual", $cron, "agents": ["site"] }, { "name": "forgotten", $cron, "agents": ["site"] } ] }
+END
+serve heartbeats
+expect job unknown "curl -fsS http://127.0.0.1:8080"
+url_of() { status "$1" | grep -o 'http://[^ ]*/beat/[0-9a-f]*'; }
+job=$(url_of job) punctual=$(url_of punctual)
+call() { ip netns exec "$near" "$@" >/dev/null || die "refused: $*"; }
+call curl -fsS "$job?status=up&msg=disk+93%&ping="
+expect job up
+call curl -fsS -X POST "$job?success=false&error=$(printf '%040000d' 0)"
+expect job down "reported a failure"
+call wget -qO- "$job?msg=all is well"
+expect job up
+call curl -fsS "$job/2"
+call curl -fsS -A 'Slackbot-LinkExpanding 1.0 (+https://api.slack.com/robots)' "$job"
+call curl -fsS -H 'Sec-Purpose: prefetch' "$job"
+stop
+
+has_passed() { [ "$(date +%s)" -gt "$1" ]; }
+wait_for 100 "the start of the jobs" has_passed "$starts_at"
+call curl -fsS "$punctual"
+wait_for 15 "the end of the grace" has_passed $((starts_at + 12))
+serve heartbeats
+expect forgotten down "within 10s of the job's start at $(TZ=Asia/Kathmandu date -d "@$starts_at" '+%F %H:%M')"
+expect punctual up
+expect job down "exit code 2"
 summary

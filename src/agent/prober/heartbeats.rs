@@ -34,8 +34,7 @@ impl Prober {
     /// Call this after `job` has finished. A poll can't be rescheduled while it is running, so a
     /// check-in that arrived during the poll is not detected until this call.
     pub(super) fn follow_up_heartbeat(&self, job: &Job) {
-        let Some(hash) = job.target.kind.heartbeat().and_then(|heartbeat| heartbeat.secret_hash)
-        else {
+        let Some(hash) = job.target.kind.timing().and_then(|timing| timing.secret_hash()) else {
             return;
         };
         if let Some(delay) = self.heartbeats.next_change_in(hash) {

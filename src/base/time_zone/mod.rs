@@ -6,6 +6,7 @@
 mod calendar;
 mod local_time;
 mod parse;
+mod portable;
 mod posix;
 mod tzif;
 
@@ -204,6 +205,17 @@ impl Zone {
             era_end_s = era.from_s;
         }
         Wall((earliest_s.max(0) as u64).saturating_mul(1000))
+    }
+
+    /// Returns the first transition that is later than `after`, but not later than `until`.
+    pub(crate) fn first_transition(&self, after: Wall, until: Wall) -> Option<Wall> {
+        let mut first = None;
+        let mut era = self.era_at((until.0 / 1000) as i64);
+        while era.from_s > (after.0 / 1000) as i64 {
+            first = Some(Wall(era.from_s as u64 * 1000));
+            era = self.era_at(era.from_s - 1);
+        }
+        first
     }
 
     /// Returns the periods of constant UTC offset that might contain the local time `local_s`,

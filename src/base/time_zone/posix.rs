@@ -12,6 +12,8 @@ use crate::base::units::{civil_from_days, days_from_civil};
 /// A standard offset, and optionally a daylight saving time (DST) that recurs every year.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Rule {
+    /// The rule as it was written.
+    pub text: Box<str>,
     pub standard: Offset,
     dst: Option<Dst>,
 }
@@ -47,7 +49,7 @@ impl Rule {
         // POSIX offsets are positive west of Greenwich, so negate them.
         let standard = Offset::new(-parse_seconds(standard_s, 24)?, standard_name);
         if rest.is_empty() {
-            return Some(Rule { standard, dst: None });
+            return Some(Rule { text: text.into(), standard, dst: None });
         }
 
         let (dst_name, rest) = split_abbreviation(rest)?;
@@ -61,7 +63,7 @@ impl Rule {
             start: parse_transition(start)?,
             end: parse_transition(end)?,
         };
-        Some(Rule { standard, dst: Some(dst) })
+        Some(Rule { text: text.into(), standard, dst: Some(dst) })
     }
 
     /// Returns whether `text`, from which this rule was parsed, is unlikely to be misread.

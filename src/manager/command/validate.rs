@@ -41,7 +41,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     if let Some(warning) = fleet.unprobed_warning() {
         out += &format!("warning: {warning}\n");
     }
-    for warning in name_warnings(&fleet).chain(scheme_warnings(&read_bytes(&path)?)) {
+    let target_warnings = name_warnings(&fleet).chain(fleet.cron_zone_warnings());
+    for warning in target_warnings.chain(scheme_warnings(&read_bytes(&path)?)) {
         out += &format!("warning: {warning}\n");
     }
     let credential_warnings = fleet.credential_warnings(&environment::variable);

@@ -11,7 +11,7 @@ use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::model::config::Fleet;
 use crate::model::heartbeat::SecretHash;
-use crate::model::{ByName, CheckKind, Name, Target, Wall};
+use crate::model::{ByName, Name, Target, Wall};
 use crate::sys::files::StateFile;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -67,8 +67,8 @@ impl HeartbeatSecrets {
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };
-            if let CheckKind::Heartbeat(heartbeat) = &mut Arc::make_mut(&mut target.terms).kind {
-                heartbeat.secret_hash = Some(SecretHash::of(secret));
+            if let Some(check_in) = Arc::make_mut(&mut target.terms).kind.check_in_settings() {
+                *check_in.secret_hash = Some(SecretHash::of(secret));
             }
         }
     }

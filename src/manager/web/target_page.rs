@@ -271,10 +271,7 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Htm
     }
 
     out += match view.schedule(target) {
-        Schedule::Heartbeat { period, grace } => {
-            let [period, grace] = [period, grace].map(format_duration);
-            html!("<dt>Heartbeat</dt><dd>every {}, grace {}</dd>", period, grace)
-        }
+        Schedule::Heartbeat(timing) => html!("<dt>Heartbeat</dt><dd>{}</dd>", timing.to_string()),
         Schedule::Probe { interval, timeout } => {
             let [interval, timeout] = [interval, timeout].map(format_duration);
             html!("<dt>Probe</dt><dd>every {}, timeout {}</dd>", interval, timeout)

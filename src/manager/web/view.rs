@@ -26,6 +26,7 @@ use crate::manager::runtime::Core;
 use crate::manager::silences;
 use crate::model::alert::Change;
 use crate::model::config::{Fleet, FleetTarget, Selection};
+use crate::model::heartbeat::Timing;
 use crate::model::maintenance::{GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::{Id, Mono, Name, TargetAddress, Wall};
@@ -98,7 +99,7 @@ impl OperatorView {
 /// How often a target is checked.
 pub enum Schedule {
     Probe { interval: Duration, timeout: Duration },
-    Heartbeat { period: Duration, grace: Duration },
+    Heartbeat(Timing),
 }
 
 impl View {
@@ -194,9 +195,8 @@ impl View {
 
     pub fn schedule(&self, target: &ListedTarget) -> Schedule {
         let config = self.config(target);
-        if let Some(heartbeat) = config.kind.heartbeat() {
-            let grace = heartbeat.effective_grace();
-            return Schedule::Heartbeat { period: heartbeat.period, grace };
+        if let Some(timing) = config.kind.timing() {
+            return Schedule::Heartbeat(timing);
         }
         let settings = self.names.fleet.resolved(config);
         Schedule::Probe { interval: settings.interval, timeout: settings.timeout }

@@ -11,20 +11,27 @@ use super::parse_context::{ParseContext, Problem, Problems, parse};
 use super::schema::{Entry, Keys, to_compact_json};
 use super::script::{check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
+use crate::base::json::quote;
+use crate::base::time_zone::Zone;
 use crate::base::units::{AddressFilter, format_duration};
 use crate::model::heartbeat::{GRACE, SecretHash};
-use crate::model::{CheckKind, RESULTS_MAX, Recheck, SettingsInterner, Target};
+use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
+
+const REQUIRED_KEYS: &[&str] = &["name", "address", "interval_ms", "timeout_ms", "retries"];
 
 impl Entry for Target {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let settings = Arc::make_mut(&mut self.terms);
-        keys.require(&["name", "address", "interval_ms", "timeout_ms", "retries"]);
+        keys.require(REQUIRED_KEYS);
         keys.name(&mut self.name);
         address_key(keys, &mut self.address, &mut settings.kind);
         answer_key(keys, &mut settings.kind);
-        if let CheckKind::Heartbeat(heartbeat) = &mut settings.kind {
-            keys.millis("grace_ms", &mut heartbeat.grace, GRACE);
-            keys.text::<SecretHash>("secret_hash", &mut heartbeat.secret_hash, "a hash in quotes");
+        if let Some(check_in) = settings.kind.check_in_settings() {
+            keys.millis("grace_ms", check_in.grace, GRACE);
+            keys.text::<SecretHash>("secret_hash", check_in.secret_hash, "a hash in quotes");
+        }
+        if let Some(cron) = settings.kind.cron_mut() {
+            zone_keys(keys, &mut cron.zone);
         }
         keys.millis("interval_ms", &mut settings.interval, INTERVAL);
         keys.millis("timeout_ms", &mut settings.timeout, TIMEOUT);
@@ -47,6 +54,25 @@ impl Entry for Target {
             object.problem_at_key("timeout_ms", &text);
         }
     }
+}
+
+/// Parses or serializes the name and the rules of a time zone. The agent never reads a zone file,
+/// so it agrees with its manager even if its own files are missing or outdated.
+fn zone_keys(keys: &mut Keys<'_, '_>, zone: &mut Option<Zone>) {
+    keys.text::<Zone>("zone", zone, "a time zone in quotes");
+    let Some(zone) = zone else { return };
+    let name = zone.name().to_string();
+    let expected = "the rules of a time zone";
+    let parse =
+        |text: &str| Zone::from_portable_rules(&name, text).ok_or(format!("expected {expected}"));
+    keys.require(&["zone_rules"]);
+    keys.key::<Zone, _>(
+        "zone_rules",
+        zone,
+        |cx| cx.string(expected, parse),
+        |zone| quote(&zone.portable_rules().unwrap_or_default()),
+    );
+    keys.always(REQUIRED_KEYS);
 }
 
 /// Serializes an agent's configuration as compact JSON. The output is deterministic and preserves

@@ -76,6 +76,12 @@ const CAPABILITIES: &[Capability] = &[
         downgrade: |_| None,
         caveat: None,
     },
+    Capability {
+        word: "cron",
+        is_needed_by: |target| matches!(target.kind, CheckKind::Cron(_)),
+        downgrade: |_| None,
+        caveat: None,
+    },
 ];
 
 fn needs_trusted_cert(target: &Target) -> bool {

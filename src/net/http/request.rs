@@ -65,7 +65,13 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
     let mut line = Vec::new();
     // Empty lines before the request line are ignored (RFC 9112, section 2.2).
     while line.is_empty() {
-        read_line(source, &mut line, &mut budget).map_err(refuse_head)?;
+        match read_line(source, &mut line, &mut budget) {
+            Err(MessageError::TooLong) if check_in_query_start(&line).is_some() => {
+                shorten_query(source, &mut line)?;
+                budget = HEAD_BYTES_MAX;
+            }
+            outcome => outcome.map_err(refuse_head)?,
+        }
     }
     let mut headers = Headers::default();
     headers.read_from(source, budget).map_err(refuse_head)?;
@@ -81,6 +87,49 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
         && framing != Framing::Length(0)
         && headers.list("expect").any(|item| item.eq_ignore_ascii_case(b"100-continue"));
     Ok(RequestHead { request, framing, expects_continue })
+}
+
+/// If the request line belongs to a heartbeat's check-in and has a query, returns the index of its
+/// question mark.
+fn check_in_query_start(request_line: &[u8]) -> Option<usize> {
+    let start = request_line.iter().position(|byte| *byte == b'?')?;
+    let (_, target) = std::str::from_utf8(&request_line[..start]).ok()?.split_once(' ')?;
+    let path = split_absolute_url(target).map_or(target, |(_, path)| path);
+    path.starts_with(heartbeat::PATH_PREFIX).then_some(start)
+}
+
+/// Reads the rest of a check-in's overlong request line, whose query may hold a whole log. Only the
+/// end of the rest is appended to `line`, because it may have further parameters.
+fn shorten_query(source: &mut dyn BufRead, line: &mut Vec<u8>) -> Result<(), Option<Reply>> {
+    let mut tail = Vec::new();
+    for _ in 0..IGNORED_BODY_BYTES_MAX / HEAD_BYTES_MAX {
+        tail.drain(..tail.len().saturating_sub(HEAD_BYTES_MAX));
+        let mut budget = HEAD_BYTES_MAX;
+        match read_line(source, &mut tail, &mut budget) {
+            Err(MessageError::TooLong) => {}
+            outcome => {
+                line.append(&mut tail);
+                return outcome.map_err(refuse_head);
+            }
+        }
+    }
+    Err(refuse_head(MessageError::TooLong))
+}
+
+/// Splits the query off a check-in's request line, and returns the remaining line and the query's
+/// parameters. Returns any other line unchanged.
+///
+/// Shell scripts put unencoded messages into the query, so it may contain spaces and any other
+/// bytes. A parameter that can't be decoded is dropped.
+fn take_check_in_query(request_line: &[u8]) -> (Vec<u8>, Vec<(String, String)>) {
+    let Some(start) = check_in_query_start(request_line) else {
+        return (request_line.to_vec(), Vec::new());
+    };
+    let end = request_line.iter().rposition(|byte| *byte == b' ').filter(|end| *end > start);
+    let end = end.unwrap_or(request_line.len());
+    let query = String::from_utf8_lossy(&request_line[start + 1..end]);
+    let pairs = query.split('&').filter_map(query_pairs).flatten().collect();
+    ([&request_line[..start], &request_line[end..]].concat(), pairs)
 }
 
 impl RequestHead {
@@ -144,7 +193,8 @@ fn body_framing(headers: &Headers) -> Result<Framing, Option<Reply>> {
 /// Builds a request from its request line and headers, leaving the body and the client's address
 /// empty. Returns the error response to send if they are malformed or the method is unsupported.
 fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Reply> {
-    let request_line = std::str::from_utf8(request_line)
+    let (request_line, mut pairs) = take_check_in_query(request_line);
+    let request_line = std::str::from_utf8(&request_line)
         .map_err(|_| bad_request("expected a request line in UTF-8"))?;
     let words: Vec<&str> = request_line.split(' ').collect();
     let [method, target, _] = words[..] else {
@@ -166,7 +216,7 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
         Some(path) if path.starts_with('/') => path,
         _ => return Err(bad_request("expected a path")),
     };
-    let query = query_pairs(query).ok_or_else(|| bad_request("expected a query"))?;
+    pairs.extend(query_pairs(query).ok_or_else(|| bad_request("expected a query"))?);
 
     for header in raw_headers.iter() {
         let Some(header) = header else {
@@ -176,7 +226,7 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
         let value = decode_header_value(header.value).replace('\t', " ");
         headers.push((name, escape(&value).into_owned()));
     }
-    Ok(Request { method, path, query, headers, body: Vec::new(), from: None })
+    Ok(Request { method, path, query: pairs, headers, body: Vec::new(), from: None })
 }
 
 /// Splits an HTTP URL without a query into its authority and its path.
@@ -320,6 +370,25 @@ mod tests {
             let request = read(&mut unread, FROM).unwrap();
             assert!(request.body.is_empty() && unread.is_empty());
             assert_eq!(read_all(&text.replace("/beat/", "/api/")).unwrap_err(), 413);
+        }
+    }
+
+    #[test]
+    fn a_heartbeat_counts_whatever_its_query() {
+        let log = vec![b'x'; 5 * HEAD_BYTES_MAX];
+        for message in [&b"93%"[..], b"%ff", b"\xe9", b"disk is  full", &log] {
+            for (path, is_accepted) in [("/beat/a", true), ("http://h/beat/a", true), ("/a", false)]
+            {
+                let start = format!("GET {path}?first=1&msg=");
+                let head =
+                    [start.as_bytes(), message, b"&last=2 HTTP/1.1\r\nA: b\r\n\r\n"].concat();
+                let request = Request::parse(&head);
+                assert_eq!(request.is_ok(), is_accepted, "{path} {:?}", &message[..1]);
+                if let Ok(got) = request {
+                    let values = [got.query("first"), got.query("last"), got.header("a")];
+                    assert_eq!(values, [Some("1"), Some("2"), Some("b")]);
+                }
+            }
         }
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use super::{ProbeRequest, start_sample};
 use crate::base::error::Result;
-use crate::model::heartbeat::{Heartbeat, SecretHash};
+use crate::model::heartbeat::SecretHash;
 use crate::model::{Failure, FailureKind, Mono, Name, QuickHash, Sample, Target};
 use crate::sys::clock;
 use crate::sys::files::{self, StateFile};
@@ -94,17 +94,17 @@ impl Inbox {
         let mut table = lock(&self.table);
         let mut previous = std::mem::take(&mut table.entries);
         for target in targets {
-            let Some(&heartbeat) = target.kind.heartbeat() else { continue };
-            let Some(hash) = heartbeat.secret_hash else { continue };
+            let Some(timing) = target.kind.timing() else { continue };
+            let Some(hash) = timing.secret_hash() else { continue };
             let now = table.now();
             let entry = match previous.remove(&hash) {
                 Some(mut entry) => {
-                    entry.tracker.reconfigure(heartbeat, now);
+                    entry.tracker.reconfigure(timing, now);
                     Entry { target: target.name.clone(), ..entry }
                 }
                 None => {
                     let on_disk = self.load(hash);
-                    let tracker = Tracker::new(heartbeat, on_disk, now);
+                    let tracker = Tracker::new(timing, on_disk, now);
                     Entry { target: target.name.clone(), tracker, on_disk, is_saving: false }
                 }
             };
@@ -194,10 +194,10 @@ impl Inbox {
         StateFile::new(self.dir.join(format!("{hash}.json")), "the state of a heartbeat")
     }
 
-    fn poll(&self, heartbeat: &Heartbeat) -> Option<Failure> {
+    fn poll(&self, hash: Option<SecretHash>) -> Option<Failure> {
         let mut table = lock(&self.table);
         let now = table.now();
-        match heartbeat.secret_hash.and_then(|hash| table.entries.get_mut(&hash)) {
+        match hash.and_then(|hash| table.entries.get_mut(&hash)) {
             Some(entry) => entry.tracker.poll(self.has_listener.load(Ordering::Relaxed), now),
             None => {
                 let text = "this heartbeat has no URL".to_string();
@@ -209,8 +209,8 @@ impl Inbox {
 
 /// Returns a heartbeat's current state in the form of a probe result, whose duration is always
 /// zero.
-pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
-    let failure = request.heartbeats.poll(heartbeat);
+pub(super) fn run(request: ProbeRequest<'_>, hash: Option<SecretHash>) -> Sample {
+    let failure = request.heartbeats.poll(hash);
     // Report zero attempts for a missed heartbeat. With a non-zero count, the failure would look
     // like a network timeout, and count as evidence that the agent is offline.
     let tries = u32::from(failure.is_none());

@@ -1,8 +1,13 @@
-//! Tests that an inbox keeps the state of its heartbeats through renames and restarts.
+//! Tests that an inbox keeps the state of its heartbeats through renames and restarts, and that
+//! an agent expects cron jobs at the right times.
 
 use super::*;
-use crate::model::heartbeat::WAITING;
+use crate::base::time_zone::Zone;
+use crate::base::units::parse_utc;
+use crate::model::cron::Cron;
+use crate::model::heartbeat::{Heartbeat, WAITING};
 use crate::model::{CheckKind, ProbeSettings};
+use crate::sys::files::zoneinfo::ZoneLoader;
 
 fn heartbeat(secret: &str) -> Heartbeat {
     let secret_hash = Some(SecretHash::of(secret));
@@ -29,7 +34,7 @@ fn call(inbox: &Inbox, secret: &str, call: CheckIn) -> Option<String> {
 }
 
 fn result(inbox: &Inbox, secret: &str) -> String {
-    inbox.poll(&heartbeat(secret)).map_or("up".to_string(), |failure| failure.text)
+    inbox.poll(Some(SecretHash::of(secret))).map_or("up".to_string(), |failure| failure.text)
 }
 
 #[test]
@@ -76,4 +81,28 @@ fn a_failed_write_is_repeated_and_a_damaged_file_is_ignored() {
 
     files::replace(inbox.file(SecretHash::of("a")).path(), b"{\"origin\":").unwrap();
     assert_eq!(result(&open(dir.path(), &targets), "a"), WAITING);
+}
+
+/// The `cron` suite supplies further lines, in the file that `TCPMON_CRONITER` names.
+#[test]
+fn starts_agree_with_croniter() {
+    let mut listing = "Europe/Berlin;30 2 28 3,10 *;1806195600 1824683400\n".to_string();
+    if let Ok(path) = std::env::var("TCPMON_CRONITER") {
+        listing += &std::fs::read_to_string(path).unwrap();
+    }
+    let [first, end] = ["2027-01-01", "2028-01-01"].map(|date| parse_utc(date).unwrap());
+    for line in listing.lines() {
+        let (name, rest) = line.split_once(';').unwrap();
+        let (schedule, starts) = rest.split_once(';').unwrap();
+        // Use the zone as an agent gets it from its manager.
+        let rules = ZoneLoader::default().load(name).unwrap().portable_rules().unwrap();
+        let zone = Zone::from_portable_rules(name, &rules).unwrap();
+        let cron: Cron = schedule.parse().unwrap();
+        let mut at = first;
+        for start in starts.split_whitespace() {
+            at = cron.next_start(at, &zone).unwrap();
+            assert_eq!(at.0, start.parse::<u64>().unwrap() * 1000, "{schedule} in {name}");
+        }
+        assert!(cron.next_start(at, &zone).unwrap() >= end, "{schedule} in {name}");
+    }
 }

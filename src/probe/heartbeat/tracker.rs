@@ -9,17 +9,22 @@
 //!        Early              Late           Missed
 //! ```
 //!
+//! With a cron schedule, a check-in is instead due at the job's next start, which is a time on the
+//! wall clock. It counts for every start up to a minute ahead.
+//!
 //! A missing check-in is only the job's fault if this process could have received it. The tracker
 //! is polled regularly, and assumes that the process was listening between any two closely spaced
 //! polls. If it was not listening at the due time or at the deadline, the state becomes unknown
 //! once the deadline passes. The job then gets another period and grace time in which to check in.
+//! A cron job checks in whenever it finishes, so the process must also have been listening between
+//! those two times, apart from a quick restart.
 
 use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::units::format_duration;
-use crate::model::heartbeat::{Heartbeat, RECORD_INTERVAL, WAITING};
+use crate::model::heartbeat::{CronHeartbeat, Heartbeat, RECORD_INTERVAL, Timing, WAITING};
 use crate::model::{Failure, FailureKind, Mono, Wall};
 
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
@@ -28,6 +33,18 @@ const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5
 /// The largest wall clock adjustment that is ignored. After a larger one, the tracker corrects its
 /// saved timestamp of when it began waiting for the job's next check-in.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
+
+/// How long before a cron job's start its check-in counts, in case its host's clock is ahead.
+const EARLY_MAX: Duration = Duration::from_secs(60);
+/// How often the tracker saves that it is listening, while a cron job's check-in is due.
+const LISTENING_SAVED_EVERY: Duration = Duration::from_secs(30);
+/// How old that record may be after a restart. This allows for a restart of about a minute.
+const RESTART_GAP_MAX: Duration = Duration::from_secs(90);
+/// If the wall clock is set back further than this, cron repeats its jobs instead of waiting for
+/// the clock to catch up.
+const CRON_CLOCK_RESET: Duration = Duration::from_secs(3 * 3600);
+/// How long a host without a real-time clock gets to learn the time after it has booted in the past.
+const CLOCK_SET_WITHIN: Duration = Duration::from_secs(3600);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
 #[derive(Debug, Clone, Copy)]
@@ -82,14 +99,18 @@ pub(super) struct SavedState {
     since: Wall,
     /// The exit code that came with the latest failure.
     exit_code: Option<i64>,
+    /// With a cron schedule, the earliest start for which the job has not checked in.
+    due: Option<Wall>,
+    /// A recent time since that start at which this process was still listening.
+    listening_at: Option<Wall>,
 }
 
-object_fields!(SavedState: origin, phase, since, exit_code);
+object_fields!(SavedState: origin, phase, since, exit_code, due, listening_at);
 
 /// Tracks the check-ins of one heartbeat target.
 #[derive(Debug)]
 pub(super) struct Tracker {
-    heartbeat: Heartbeat,
+    timing: Timing,
     state: SavedState,
     /// When the wait for the job's next check-in started, on the monotonic clock. If the wait began
     /// before the agent restarted, this is the time at which the saved state was loaded.
@@ -97,9 +118,8 @@ pub(super) struct Tracker {
     /// Whether the current wait for a check-in began before the agent restarted. If so, its length
     /// must be measured with the wall clock.
     is_restored: bool,
-    /// How long the tracker had been waiting for a check-in at the previous poll, or `None` before
-    /// this process's first poll.
-    polled_age: Option<Duration>,
+    /// The time of the previous poll or check-in, or `None` before this process's first one.
+    polled_at: Option<Moment>,
     /// Whether the job has signalled a failure that `poll` has not returned yet.
     has_unreported_failure: bool,
     /// Whether a check-in has changed the heartbeat's result since the previous poll.
@@ -109,32 +129,38 @@ pub(super) struct Tracker {
 impl Tracker {
     /// Creates a tracker that resumes from `saved`. Without saved state, it starts waiting for the
     /// job's first check-in.
-    pub fn new(heartbeat: Heartbeat, saved: Option<SavedState>, now: Moment) -> Tracker {
+    pub fn new(timing: Timing, saved: Option<SavedState>, now: Moment) -> Tracker {
         let initial = SavedState {
             origin: Origin::Created,
             phase: Phase::Early,
             since: now.wall,
             exit_code: None,
+            due: None,
+            listening_at: None,
         };
-        Tracker {
-            heartbeat,
+        let mut tracker = Tracker {
+            timing,
             state: saved.unwrap_or(initial),
             steady_since: now.steady,
             is_restored: saved.is_some(),
-            polled_age: None,
+            polled_at: None,
             has_unreported_failure: false,
             has_news: false,
-        }
+        };
+        tracker.update_due_start(now);
+        tracker
     }
 
     pub fn saved_state(&self) -> SavedState {
         self.state
     }
 
-    /// Applies a new period or grace time. The next poll uses the new settings to decide whether
-    /// the job's check-in is overdue.
-    pub fn reconfigure(&mut self, heartbeat: Heartbeat, now: Moment) {
-        self.heartbeat = heartbeat;
+    /// Applies a new period, schedule or grace time. The next poll uses the new settings to decide
+    /// whether the job's check-in is overdue.
+    pub fn reconfigure(&mut self, timing: Timing, now: Moment) {
+        self.timing = timing;
+        self.update_due_start(now);
+        let Timing::Period(heartbeat) = self.timing else { return };
         let age = self.age(now);
         if age < heartbeat.period {
             self.state.phase = Phase::Early;
@@ -161,7 +187,11 @@ impl Tracker {
     /// up. `has_listener` says whether this process accepts HTTP requests, and so can receive
     /// check-ins.
     pub fn poll(&mut self, has_listener: bool, now: Moment) -> Option<Failure> {
-        self.advance(has_listener, now);
+        match self.timing.clone() {
+            Timing::Period(heartbeat) => self.advance_period(heartbeat, has_listener, now),
+            Timing::Cron(cron) => self.advance_cron(&cron, has_listener, now),
+        }
+        self.polled_at = Some(now);
         self.has_news = false;
         if std::mem::take(&mut self.has_unreported_failure) {
             // If the job reported a failure and then a success between two polls, return the
@@ -192,12 +222,15 @@ impl Tracker {
         if self.has_news {
             return Some(Duration::ZERO);
         }
-        let change_at = match self.state.phase {
-            _ if self.is_down() => return None,
-            Phase::Early => self.heartbeat.period,
-            _ => self.heartbeat.time_limit(),
-        };
-        Some(change_at.saturating_sub(self.age(now)))
+        if self.is_down() {
+            return None;
+        }
+        let is_early = self.state.phase == Phase::Early;
+        let grace = if is_early { Duration::ZERO } else { self.timing.effective_grace() };
+        Some(match &self.timing {
+            Timing::Period(heartbeat) => (heartbeat.period + grace).saturating_sub(self.age(now)),
+            Timing::Cron(_) => self.state.due?.after(grace).since(now.wall),
+        })
     }
 
     fn is_down(&self) -> bool {
@@ -223,26 +256,30 @@ impl Tracker {
         self.state.since = now.wall;
         self.steady_since = now.steady;
         self.is_restored = false;
-        self.polled_age = Some(Duration::ZERO);
+        self.polled_at = Some(now);
+        self.state.listening_at = None;
+        if let Timing::Cron(cron) = &self.timing {
+            self.state.due = cron.next_start(self.covered_until());
+        }
     }
 
     /// Updates how overdue the job's check-in is at `now`. A check-in counts as missed only if this
     /// process was listening both when the check-in became due and when its final deadline passed.
     /// If it was not, the wait for a check-in starts over at that deadline.
-    fn advance(&mut self, has_listener: bool, now: Moment) {
+    fn advance_period(&mut self, heartbeat: Heartbeat, has_listener: bool, now: Moment) {
         let age = self.age(now);
-        let previous_age = self.polled_age.replace(age);
-        let is_continuous =
-            previous_age.is_some_and(|previous| age.saturating_sub(previous) <= POLL_GAP_MAX);
+        let is_continuous = self
+            .polled_at
+            .is_some_and(|previous| age.saturating_sub(self.age(previous)) <= POLL_GAP_MAX);
         let was_listening = has_listener && is_continuous;
         if self.is_down() {
             return;
         }
 
-        if self.state.phase == Phase::Early && age >= self.heartbeat.period {
+        if self.state.phase == Phase::Early && age >= heartbeat.period {
             self.state.phase = if was_listening { Phase::Late } else { Phase::Excused };
         }
-        if age < self.heartbeat.time_limit() {
+        if age < heartbeat.time_limit() {
             self.follow_wall_clock(age, now);
         } else if self.state.phase == Phase::Late && was_listening {
             self.state.phase = Phase::Missed;
@@ -262,6 +299,99 @@ impl Tracker {
         }
     }
 
+    /// Returns the time up to which a cron job's starts need no further check-in.
+    fn covered_until(&self) -> Wall {
+        match self.state.origin {
+            Origin::Success | Origin::Failure => self.state.since.after(EARLY_MAX),
+            Origin::Created | Origin::Unobserved => self.state.since,
+        }
+    }
+
+    /// Makes the due start agree with the schedule, which may have been edited, even while this
+    /// process was not running.
+    ///
+    /// The job was still on its old schedule until now, so a past start that only the new schedule
+    /// has is not held against it. A missed heartbeat recovers if it has missed nothing under the
+    /// new schedule.
+    fn update_due_start(&mut self, now: Moment) {
+        let Timing::Cron(cron) = &self.timing else {
+            self.state.due = None;
+            return;
+        };
+        let is_overdue = |start: Wall| start.after(cron.effective_grace()) <= now.wall;
+        let is_missed = self.state.phase == Phase::Missed;
+        let passed = self.state.due.filter(|due| *due <= now.wall);
+        if let Some(due) = passed.filter(|due| cron.next_start(due.offset_by(-1)) == Some(*due)) {
+            if is_missed && !is_overdue(due) {
+                self.state.phase = Phase::Late;
+                self.state.listening_at = Some(now.wall);
+            }
+            return;
+        }
+
+        let first = cron.next_start(self.covered_until());
+        if is_missed && (first == self.state.due || first.is_some_and(is_overdue)) {
+            self.state.due = first;
+        } else {
+            self.state.due = cron.next_start(self.covered_until().max(now.wall));
+            self.state.phase = Phase::Early;
+        }
+    }
+
+    /// Like `advance_period`, for a cron schedule.
+    fn advance_cron(&mut self, cron: &CronHeartbeat, has_listener: bool, now: Moment) {
+        let previous = self.polled_at;
+        if self.is_down() {
+            return;
+        }
+        let is_start_skipped = previous.is_some_and(|previous| {
+            let unstepped = previous.wall.after(now.steady.since(previous.steady));
+            let skipped = unstepped.after(POLL_GAP_MAX)..=now.wall;
+            self.state.due.is_some_and(|due| skipped.contains(&due))
+        });
+        let uptime = now.steady.since(self.steady_since);
+        let is_set_back = self.state.since.since(now.wall) > CRON_CLOCK_RESET;
+        let is_stepped = if self.is_restored {
+            is_set_back && uptime >= CLOCK_SET_WITHIN
+        } else {
+            is_set_back || is_start_skipped
+        };
+        if is_stepped {
+            // The due start was derived from a wrong reading of the clock.
+            self.state.since = if is_set_back { now.wall } else { now.wall.before(uptime) };
+            self.state.due = cron.next_start(self.covered_until());
+        }
+
+        let Some(due) = self.state.due.filter(|due| *due <= now.wall) else {
+            self.state.phase = Phase::Early;
+            return;
+        };
+        let deadline = due.after(cron.effective_grace());
+        let is_continuous = match previous {
+            Some(previous) => now.steady.since(previous.steady) <= POLL_GAP_MAX,
+            None => {
+                let gap = self.state.listening_at.map(|at| now.wall.since(at));
+                let is_quick_restart = gap.is_some_and(|gap| gap <= RESTART_GAP_MAX);
+                self.state.phase == Phase::Late && is_quick_restart && now.wall < deadline
+            }
+        };
+        let was_listening = has_listener && is_continuous && !is_start_skipped;
+        if !was_listening || self.state.phase == Phase::Excused {
+            self.state.phase = Phase::Excused;
+            if now.wall >= deadline {
+                self.start_period(Origin::Unobserved, now);
+            }
+        } else if now.wall >= deadline {
+            self.state.phase = Phase::Missed;
+        } else {
+            self.state.phase = Phase::Late;
+            if self.state.listening_at.is_none_or(|at| now.wall.since(at) >= LISTENING_SAVED_EVERY)
+            {
+                self.state.listening_at = Some(now.wall);
+            }
+        }
+    }
+
     fn reported_failure(&self) -> Failure {
         let text = match self.state.exit_code {
             Some(code) => format!("the job reported exit code {code}"),
@@ -271,9 +401,18 @@ impl Tracker {
     }
 
     fn missed_failure(&self) -> Failure {
-        let period = format_duration(self.heartbeat.period);
-        let grace = format_duration(self.heartbeat.effective_grace());
-        let text = format!("no heartbeat within the period of {period} and the grace of {grace}");
+        let grace = format_duration(self.timing.effective_grace());
+        let text = match &self.timing {
+            Timing::Period(heartbeat) => {
+                let period = format_duration(heartbeat.period);
+                format!("no heartbeat within the period of {period} and the grace of {grace}")
+            }
+            Timing::Cron(cron) => {
+                let zone = cron.effective_zone();
+                let start = zone.local(self.state.due.unwrap_or_default()).date_and_minute();
+                format!("no heartbeat within {grace} of the job's start at {start}")
+            }
+        };
         Failure { why: FailureKind::Timeout, text }
     }
 }
@@ -282,8 +421,9 @@ impl Tracker {
 mod tests {
     use super::*;
     use crate::base::json::{self, Field};
-    use crate::base::units::parse_duration;
+    use crate::base::units::{parse_duration, parse_utc};
 
+    /// Friday, 2027-01-15 08:00 UTC.
     const START: Wall = Wall(1_800_000_000_000);
 
     /// A process with one heartbeat.
@@ -300,9 +440,13 @@ mod tests {
 
     impl Process {
         fn start(period: &str, grace: &str) -> Process {
-            let now = Moment { wall: START, steady: Mono(0) };
+            Process::start_at(heartbeat(period, grace), START)
+        }
+
+        fn start_at(timing: Timing, wall: Wall) -> Process {
+            let now = Moment { wall, steady: Mono(0) };
             let mut process = Process {
-                tracker: Tracker::new(heartbeat(period, grace), None, now),
+                tracker: Tracker::new(timing, None, now),
                 now,
                 has_listener: true,
                 elapsed: Duration::ZERO,
@@ -345,13 +489,18 @@ mod tests {
             let text = self.tracker.saved_state().json();
             let saved = SavedState::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
             self.now.steady = Mono(0);
-            self.tracker = Tracker::new(self.tracker.heartbeat, Some(saved), self.now);
+            self.tracker = Tracker::new(self.tracker.timing.clone(), Some(saved), self.now);
         }
 
         /// Runs steps that are separated by commas, and returns the changes after the initial wait.
         fn play(mut self, script: &str) -> String {
             for step in script.split(", ") {
                 let (verb, argument) = step.split_once(' ').unwrap_or((step, "0s"));
+                if verb == "cron" {
+                    self.tracker.reconfigure(cron(argument), self.now);
+                    self.poll();
+                    continue;
+                }
                 let time = parse_duration(argument).unwrap();
                 match verb {
                     "run" => self.run_for(time),
@@ -370,6 +519,11 @@ mod tests {
                     "clock+" => self.now.wall = self.now.wall.after(time),
                     "clock-" => self.now.wall = self.now.wall.before(time),
                     "period" => self.tracker.reconfigure(heartbeat(argument, "10m"), self.now),
+                    "grace" => {
+                        let Timing::Cron(old) = &self.tracker.timing else { panic!("no schedule") };
+                        let new = CronHeartbeat { grace: Some(time), ..CronHeartbeat::clone(old) };
+                        self.tracker.reconfigure(Timing::Cron(new.into()), self.now);
+                    }
                     "deaf" => self.has_listener = false,
                     _ => panic!("unknown step {step}"),
                 }
@@ -380,9 +534,22 @@ mod tests {
         }
     }
 
-    fn heartbeat(period: &str, grace: &str) -> Heartbeat {
+    fn heartbeat(period: &str, grace: &str) -> Timing {
         let grace = Some(parse_duration(grace).unwrap());
-        Heartbeat { grace, ..Heartbeat::new(parse_duration(period).unwrap()) }
+        Timing::Period(Heartbeat { grace, ..Heartbeat::new(parse_duration(period).unwrap()) })
+    }
+
+    fn cron(schedule: &str) -> Timing {
+        let zone = "CET-1CEST,M3.5.0,M10.5.0/3".parse().ok();
+        Timing::Cron(CronHeartbeat { zone, ..CronHeartbeat::new(schedule.parse().unwrap()) }.into())
+    }
+
+    /// Checks scripts against a job that starts an hour into the script, and then on weekdays.
+    fn check_cron(cases: &[(&str, &str)]) {
+        for (script, expected) in cases {
+            let process = Process::start_at(cron("0 10 * * 1-5"), START);
+            assert_eq!(process.play(script), *expected, "{script}");
+        }
     }
 
     /// Checks scripts against a heartbeat with a period of an hour and ten minutes of grace.
@@ -458,6 +625,87 @@ mod tests {
             ("ok, run 30m, period 5m", "up@0s missed@30m"),
             ("fail, period 3h, run 1m", "failed@0s"),
         ]);
+    }
+
+    #[test]
+    fn a_cron_job_checks_in_between_a_minute_before_each_start_and_the_end_of_the_grace() {
+        check_cron(&[
+            ("run 3h", "missed@2h"),
+            ("run 58m59s, ok, run 3h", "up@58m59s missed@2h"),
+            ("run 59m, ok, run 4d", "up@59m missed@3d2h"),
+            ("run 1h59m59s, ok, run 4d", "up@1h59m59s missed@3d2h"),
+            ("run 5h, ok, run 4d", "missed@2h up@5h missed@3d2h"),
+            ("run 1h, start, run 2h", "missed@2h"),
+            ("run 1h, fail, run 4d, ok", "failed@1h up@4d1h"),
+            ("cron */10 * * * *, run 10m, ok, run 2h", "up@10m missed@1h20m"),
+        ]);
+    }
+
+    #[test]
+    fn a_cron_job_is_on_time_when_the_clocks_change() {
+        for (start, script, expected) in [
+            ("2027-03-27T01:30Z", "ok, run 23h50m, ok, run 2d", "up@0s missed@2d"),
+            ("2027-03-27T01:30Z", "ok, run 2d", "up@0s missed@1d30m"),
+            ("2027-10-30T00:30Z", "ok, run 1d, ok, run 2d", "up@0s missed@2d2h"),
+        ] {
+            let process = Process::start_at(cron("30 2 * * *"), parse_utc(start).unwrap());
+            assert_eq!(process.play(script), expected, "{start} {script}");
+        }
+    }
+
+    #[test]
+    fn a_start_is_only_missed_if_its_check_in_could_have_arrived() {
+        check_cron(&[
+            ("run 1h, ok, off 2d, run 2d", "up@1h missed@3d2h"),
+            ("run 1h20m, off 1m, run 1h", "missed@2h"),
+            ("run 3h, off 1d, run 4d", "missed@2h"),
+            ("run 1h20m, off 2m, run 4d", "unknown@2h missed@3d2h"),
+            ("run 1h20m, sleep 2m, run 1h", "unknown@2h"),
+            ("run 59m59s, off 2s, run 2h", "unknown@2h"),
+            ("run 1h59m59s, off 2s, run 2h", "unknown@2h1s"),
+            ("ok, run 59m, off 2m, run 9m, ok, run 1d", "up@0s"),
+            ("off 3d, run 3h", "unknown@3d missed@3d2h"),
+            ("deaf, run 5d", "unknown@2h"),
+        ]);
+    }
+
+    #[test]
+    fn a_new_schedule_applies_to_future_starts() {
+        check_cron(&[
+            ("run 1h, ok, run 5h, cron 0 12 * * *, run 1d", "up@1h missed@1d4h"),
+            ("run 1h, ok, cron 0 10 * * *, run 2d", "up@1h missed@1d2h"),
+            ("run 1h30m, cron 0 10 * * *, run 1h", "missed@2h"),
+            ("run 1h30m, cron 0 12 * * *, run 4h", "missed@4h"),
+            ("ok, run 3h, cron 0 10 * * 1-4, run 1d", "up@0s missed@2h up@3h"),
+            ("ok, run 3h, cron 30 10 * * *, run 1d", "up@0s missed@2h"),
+            ("ok, run 3h, grace 4h, run 1d", "up@0s missed@2h up@3h missed@5h"),
+            ("ok, run 1h30m, period 2h, run 1d", "up@0s missed@2h10m"),
+            ("ok, period 1d, run 3h, cron 0 10 * * *, run 1d", "up@0s missed@1d2h"),
+        ]);
+    }
+
+    #[test]
+    fn a_schedule_follows_the_corrected_clock() {
+        check_cron(&[
+            ("run 1h, ok, clock- 5m, run 1d", "up@1h"),
+            ("ok, clock+ 30m, run 2h", "up@0s missed@1h30m"),
+            ("run 1h, ok, clock+ 4d, run 2d", "up@1h missed@1d2h"),
+            ("run 1h, ok, clock- 365d, run 2d", "up@1h missed@1d2h"),
+            ("run 30m, clock+ 2h, run 1h", ""),
+            ("run 30m, clock+ 45m, run 1h", "unknown@1h15m"),
+            // A host without a real-time clock boots in the past, and may learn the time later.
+            ("run 1h, ok, off 1s, clock- 365d, run 5m, clock+ 365d, run 4d", "up@1h missed@3d2h"),
+            ("run 1h, ok, off 1s, clock- 365d, run 2d", "up@1h missed@1d2h"),
+            ("ok, run 3h, clock- 1d, off 1s, run 1h", "up@0s missed@2h"),
+        ]);
+    }
+
+    #[test]
+    fn a_missed_start_is_named() {
+        let mut process = Process::start_at(cron("0 10 * * *"), START);
+        process.run_for(Duration::from_secs(2 * 86_400));
+        let text = process.tracker.poll(true, process.now).unwrap().text;
+        assert_eq!(text, "no heartbeat within 1h of the job's start at 2027-01-15 10:00 CET");
     }
 
     #[test]

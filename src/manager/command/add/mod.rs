@@ -3,7 +3,7 @@
 pub(super) mod forget;
 mod names;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::io::{self, Read};
 use std::net::IpAddr;
@@ -59,7 +59,8 @@ https://www.example.org/health also selects the protocol to check. A HOST
 without a port is pinged, and dns://SERVER/NAME sends a DNS query. The fleet
 file is created if it is missing, and existing targets are left unchanged.
 A heartbeat, such as backup=heartbeat:1d, is a job that must call a secret URL
-once per period. `status NAME` prints the URL.
+once per period, or with backup='heartbeat:30 2 * * 1-5' after each start of
+that cron schedule. `status NAME` prints the URL.
 A LIST is a table, or lines such as NAME HOST:PORT; # starts a comment. Entries
 without a TCP port are pinged if they are marked as ping or ICMP, and are
 otherwise skipped and reported. The exit code is 1 if a line can't be parsed.",
@@ -292,6 +293,8 @@ pub struct AddOutcome {
     renamed: Vec<String>,
     /// The names of the new heartbeat targets.
     heartbeats: Vec<Name>,
+    /// The names of the new targets with a cron schedule, by the schedule's time zone.
+    scheduled: BTreeMap<String, Vec<String>>,
     /// The names of the new targets that have credentials, and are therefore probed only by the
     /// manager.
     manager_only: Vec<String>,
@@ -317,6 +320,10 @@ impl AddOutcome {
         if !self.pinged.is_empty() {
             let names = format_list(&self.pinged, LISTED_NAMES_MAX);
             hints.push(format!("checked with ping, because there is no port: {names}"));
+        }
+        for (zone, names) in &self.scheduled {
+            let names = format_list(names, LISTED_NAMES_MAX);
+            hints.push(format!("the schedule of {names} is in {zone}; if the job's host uses another time zone, change the target's \"zone\" in the fleet file"));
         }
         if !self.manager_only.is_empty() {
             let names = format_list(&self.manager_only, LISTED_NAMES_MAX);
@@ -398,6 +405,12 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
                     outcome.renamed.push(format!("{} is {}", quoted(typed), target.name));
                     target.comment = Some(truncate(typed, TYPED_NAME_BYTES_MAX).to_string());
+                }
+                if let Some(cron) = target.kind.cron_mut() {
+                    let zone = fleet.zone_of(target.group.as_ref());
+                    let names = outcome.scheduled.entry(zone.to_string()).or_default();
+                    names.push(target.name.to_string());
+                    cron.zone = Some(zone);
                 }
                 if target.kind.has_check_in_url() {
                     outcome.heartbeats.push(target.name.clone());

@@ -422,6 +422,7 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
         ItemKind::Window => address_settings.into_iter().filter(|text| *text != "-").collect(),
         ItemKind::Alert if value("smtp") != "-" => value("to").to_string(),
         _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
+        _ if !value("cron").is_empty() => format!("heartbeat:{}", value("cron")),
         _ => address_settings[..2].concat(),
     };
 

@@ -1,10 +1,15 @@
 //! Heartbeat targets in a fleet file: their configuration keys, their fixed settings, and the rule
 //! that each is assigned to exactly one agent.
 
+use std::sync::Arc;
+
+use super::zones::ZONE_EXPECTED;
 use super::{BUILT_IN, Fleet, FleetTarget, Settings};
+use crate::base::time_zone::Zone;
 use crate::model::CheckKind;
 use crate::model::config::parse_context::Problems;
 use crate::model::config::schema::Keys;
+use crate::model::cron::Cron;
 use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
 
 impl FleetTarget {
@@ -25,24 +30,64 @@ impl FleetTarget {
         }
     }
 
-    /// Parses or serializes the `heartbeat` key, which holds the check-in period and takes the
-    /// place of `address`.
-    pub(super) fn visit_period_key(&mut self, keys: &mut Keys<'_, '_>) {
-        let placeholder = Heartbeat::new(*PERIOD.start());
-        let mut heartbeat = self.kind.heartbeat().copied().unwrap_or(placeholder);
-        keys.describe("the expected time between two check-ins");
-        keys.duration("heartbeat", &mut heartbeat.period, PERIOD);
+    /// Returns whether the target is written with a `heartbeat` or `cron` key in place of `address`.
+    pub(super) fn has_timing_key(&self, keys: &Keys<'_, '_>) -> bool {
+        self.kind.has_check_in_url() || keys.given("heartbeat").or(keys.given("cron")).is_some()
+    }
+
+    /// Parses or serializes the `heartbeat` or `cron` key.
+    pub(super) fn visit_timing_key(&mut self, keys: &mut Keys<'_, '_>) {
+        if keys.given("cron").is_some() {
+            self.kind = CheckKind::Cron(Arc::default());
+        } else if keys.given("heartbeat").is_some() {
+            self.kind = CheckKind::Heartbeat(Heartbeat::new(*PERIOD.start()));
+        }
         self.address = Heartbeat::endpoint();
-        self.kind = CheckKind::Heartbeat(heartbeat);
+        keys.always(&["heartbeat", "cron"]);
+        if let CheckKind::Heartbeat(heartbeat) = &mut self.kind {
+            keys.describe("the expected time between two check-ins");
+            keys.duration("heartbeat", &mut heartbeat.period, PERIOD);
+        }
+        if let Some(cron) = self.kind.cron_mut() {
+            keys.describe("when the job starts, as in a crontab");
+            keys.text::<Cron>("cron", &mut cron.schedule, "a cron schedule in quotes");
+        }
+    }
+
+    /// Parses or serializes a heartbeat's optional keys.
+    pub(super) fn visit_check_in_keys(&mut self, keys: &mut Keys<'_, '_>) {
+        if let CheckKind::Heartbeat(heartbeat) = &mut self.kind {
+            keys.describe(
+                "how late a check-in may be; by default a tenth of the period, and at least 10 s",
+            );
+            keys.duration("grace", &mut heartbeat.grace, GRACE);
+        }
+        if let Some(cron) = self.kind.cron_mut() {
+            keys.describe("the time zone of the schedule; by default UTC, whatever the fleet's");
+            keys.text::<Zone>("zone", &mut cron.zone, ZONE_EXPECTED);
+            keys.describe("how long after a start the check-in may arrive; by default an hour");
+            keys.duration("grace", &mut cron.grace, GRACE);
+        }
     }
 }
 
-/// Parses or serializes the `grace` key, which sets how late a check-in may be.
-pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat) {
-    keys.describe(
-        "how late a check-in may be; by default a tenth of the period, and at least 10 s",
-    );
-    keys.duration("grace", &mut heartbeat.grace, GRACE);
+impl Fleet {
+    /// Returns a warning for each cron schedule that is in UTC only because it has no `zone`, while
+    /// its group or the fleet is in another zone.
+    pub(crate) fn cron_zone_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for target in &self.targets {
+            let CheckKind::Cron(cron) = &target.kind else { continue };
+            let zone = self.zone_of(target.group.as_ref());
+            if cron.zone.is_none() && zone != Zone::default() {
+                let name = &target.name;
+                warnings.push(format!(
+                    "the schedule of {name} is in UTC, because it has no zone of its own; add \"zone\": \"{zone}\" or \"zone\": \"UTC\""
+                ));
+            }
+        }
+        warnings
+    }
 }
 
 /// Reports a problem for each heartbeat that is not assigned to exactly one agent, or that appears
@@ -74,8 +119,10 @@ pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::json::{self, Field};
     use crate::model::Rules;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::model::config::capability::Capabilities;
+    use crate::model::config::{KeyRule, agent_config_json, parse_agent_config, parse_fleet};
 
     const AGENTS: &str = r#""agents":[{"name":"shop","dials_in":true},{"name":"hq","dials_in":true}],
         "groups":[{"name":"one","agents":["shop"]},{"name":"two","agents":["shop","hq"]}]"#;
@@ -108,6 +155,12 @@ mod tests {
                 r#"{"name":"a","grace":"60m","address":"heartbeat:366d"}"#,
                 r#"{ "name": "a", "heartbeat": "366d", "grace": "1h" }"#,
             ),
+            (r#""a heartbeat:0,30 2 * * *""#, r#"{ "name": "a", "cron": "0,30 2 * * *" }"#),
+            (r#""heartbeat:*/5 2 * * 1-5""#, r#"{ "name": "heartbeat-x-5-2-x-x-1-5", "cron""#),
+            (
+                r#"{"name":"a","grace":"2h","zone":"Asia/Tokyo","address":"heartbeat:@daily"}"#,
+                r#"{ "name": "a", "cron": "@daily", "zone": "Asia/Tokyo", "grace": "2h" }"#,
+            ),
         ] {
             let json = parse(AGENTS, target).unwrap().to_json();
             assert!(json.contains(saved), "{target}: {json}");
@@ -123,6 +176,12 @@ mod tests {
             (r#""address":"heartbeat:367d""#, "targets[0].address: expected heartbeat:PERIOD"),
             (r#""heartbeat":"1d","address":"h:1""#, "targets[0]: unknown key \"address\""),
             (r#""heartbeat":"1d","down_after":2"#, "targets[0]: unknown key \"down_after\""),
+            (r#""cron":"@reboot""#, "targets[0].cron: expected a schedule with fixed times"),
+            (r#""address":"heartbeat:30 2""#, "targets[0].address: expected a cron schedule"),
+            (r#""cron":"@daily","heartbeat":"1d""#, "targets[0]: unknown key \"heartbeat\""),
+            (r#""cron":"@daily","zone":"UTC+2""#, "targets[0].zone: expected a time zone"),
+            (r#""cron":"@daily","group":"two""#, "targets[0].group: exactly one agent"),
+            (r#""heartbeat":"1d","zone":"UTC""#, "targets[0]: unknown key \"zone\""),
             (r#""address":"h:1","grace":"1h""#, "targets[0]: unknown key \"grace\""),
             (r#""heartbeat":"1d","agents":[]"#, "targets[0].agents: exactly one agent"),
             (r#""heartbeat":"1d","agents":["hq","shop"]"#, "targets[0].agents: exactly one agent"),
@@ -134,6 +193,31 @@ mod tests {
         let anchored = r#""agents":[{"name":"local","anchors":["a"]}]"#;
         let error = parse(anchored, r#""a heartbeat:1d""#).unwrap_err();
         assert!(error.starts_with("agents[0].anchors[0]: a heartbeat"), "{error}");
+    }
+
+    #[test]
+    fn an_agent_gets_a_schedule_with_the_rules_of_its_zone_unless_it_is_too_old() {
+        let target = r#"{"name":"a","cron":"30 2 * * *","zone":"Asia/Tokyo"}"#;
+        let mut fleet = parse(r#""local":true"#, target).unwrap();
+        let tokyo = Zone::from_named_rule("Asia/Tokyo", "JST-9");
+        fleet.targets[0].kind.cron_mut().unwrap().zone = tokyo;
+        let targets = fleet.targets_for(&fleet.agents[0].name);
+        let read = |text: &str| parse_agent_config(text.as_bytes(), &Default::default());
+
+        let text = agent_config_json(&targets);
+        assert_eq!(read(&text).unwrap(), targets);
+        assert!(read(&text.replace(r#""zone_rules":"JST-9","#, "")).is_err(), "{text}");
+
+        let older = json::parse(br#"["heartbeat"]"#).unwrap();
+        assert!(Capabilities::read(&older).unwrap().adapt(&targets.into()).0.is_empty());
+    }
+
+    #[test]
+    fn a_schedule_without_a_zone_gets_a_warning_if_the_fleet_has_one() {
+        let targets = r#""a heartbeat:@daily",{"name":"b","cron":"@daily","zone":"UTC"}"#;
+        assert!(parse(AGENTS, targets).unwrap().cron_zone_warnings().is_empty());
+        let warnings = parse(r#""zone":"<+09>-9""#, targets).unwrap().cron_zone_warnings();
+        assert!(warnings.len() == 1 && warnings[0].starts_with("the schedule of a is in UTC"));
     }
 
     #[test]

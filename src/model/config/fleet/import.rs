@@ -17,6 +17,7 @@ use super::target_address::{
 use crate::base::text::QUOTES;
 use crate::base::units::{HostPort, host_to_ascii, is_host};
 use crate::model::config::script::Exchange;
+use crate::model::cron::Cron;
 use crate::model::{CheckKind, Name, TargetAddress};
 
 // Keywords that identify a host column. Each `*_TITLES` constant is a comma-separated list of
@@ -376,6 +377,10 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
 
 /// Parses one line, using the column names in `header` unless that is empty.
 fn parse_row(line: &str, header: &str) -> Vec<Service> {
+    if let Some(service) = parse_cron_row(line) {
+        return vec![service];
+    }
+
     // If the line is just several addresses separated by spaces, parse each one on its own.
     let words: Vec<&str> = line.split_whitespace().collect();
     if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
@@ -398,6 +403,28 @@ fn parse_row(line: &str, header: &str) -> Vec<Service> {
     let cells: Vec<_> =
         titles.iter().zip(texts).map(|(title, text)| TitledCell::new(title, text)).collect();
     services_in_row(&cells, line)
+}
+
+/// Parses a line such as `NAME=heartbeat:0,30 2 * * 1-5`, whose spaces, commas and asterisks would
+/// otherwise be taken for separators and markup. Returns `None` if the line has no cron schedule.
+fn parse_cron_row(line: &str) -> Option<Service> {
+    const PREFIX: &str = "heartbeat:";
+    let is_padding = |c: char| " \t\r`|;,=:".contains(c) || QUOTES.contains(&c);
+    let (before, address) = line.split_at(line.to_ascii_lowercase().rfind(PREFIX)?);
+    let address = address.trim_end_matches(is_padding);
+    let starts_a_word = before.is_empty() || before.ends_with(is_padding);
+    if !starts_a_word || !Cron::resembles(address.get(PREFIX.len()..)?) {
+        return None;
+    }
+    let name = strip_bullet(before.trim_start()).trim_matches(is_padding);
+    let endpoint = address.parse().map(|address| (address, Exchange::default()));
+    Some(Service {
+        text: line.to_string(),
+        names: if name.is_empty() { Vec::new() } else { vec![name.to_string()] },
+        is_named: false,
+        group: None,
+        endpoint: endpoint.map_err(SkipReason::Unparsable),
+    })
 }
 
 /// Infers column names from the content of a row. Returns an empty list if it finds no host.

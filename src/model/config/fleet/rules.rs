@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use super::{Catalogue, Fleet, FleetTarget, Settings};
 use crate::model::{
-    CERT_DAYS_DEFAULT, CheckKind, Heartbeat, MonitoredTarget, Name, Recheck, Rules, Versioned,
-    Wall, Want,
+    CERT_DAYS_DEFAULT, MonitoredTarget, Name, Recheck, Rules, Versioned, Wall, Want,
 };
 
 /// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
@@ -46,10 +45,15 @@ impl Fleet {
 
     /// Returns a copy of `target` with its effective settings filled in, for display.
     pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
-        if let Some(&heartbeat) = target.kind.heartbeat() {
-            let grace = Some(heartbeat.effective_grace());
-            let kind = CheckKind::Heartbeat(Heartbeat { grace, ..heartbeat });
-            return FleetTarget { kind, ..target.clone() };
+        if let Some(timing) = target.kind.timing() {
+            let mut target = target.clone();
+            if let Some(check_in) = target.kind.check_in_settings() {
+                *check_in.grace = Some(timing.effective_grace());
+            }
+            if let Some(cron) = target.kind.cron_mut() {
+                cron.zone = Some(cron.effective_zone());
+            }
+            return target;
         }
         let resolved = self.resolved(target);
         let rules = self.rules_of(target);

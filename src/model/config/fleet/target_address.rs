@@ -2,12 +2,12 @@
 //! also determine the kind of check and the script.
 
 use crate::base::secret::split_user_info;
-use crate::base::text::closest_match;
+use crate::base::text::{closest_match, truncate};
 use crate::base::units::{HostPort, encode_non_ascii, host_to_ascii, percent_encode};
 use crate::model::config::http::{check_path, set_login};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
 use crate::model::script::preset::{NAMES, Preset};
-use crate::model::{CheckKind, TargetAddress};
+use crate::model::{CheckKind, NAME_LEN_MAX, TargetAddress};
 
 /// The error for a line that is not recognizable as a target.
 pub const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
@@ -260,7 +260,10 @@ pub(crate) fn default_name_for(address: &TargetAddress) -> String {
     let suffix = match address.kind {
         CheckKind::Ping => "ping",
         CheckKind::Dns(_) => "dns",
-        CheckKind::Heartbeat(_) => return address.to_string().replace(':', "-"),
+        CheckKind::Heartbeat(_) | CheckKind::Cron(_) => {
+            let name = address.to_string().replace('*', "x").replace('@', "");
+            return truncate(&name, NAME_LEN_MAX).replace([':', ' ', ',', '/'], "-");
+        }
         _ => return default_target_name(&address.endpoint),
     };
     format!("{}-{suffix}", address.endpoint.host).replace([':', '%'], "-")

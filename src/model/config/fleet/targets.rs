@@ -1,6 +1,5 @@
 //! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
-use super::heartbeats::visit_grace_key;
 use super::settings::Settings;
 use super::target_address::default_name_for;
 use crate::base::units::{Family, HostPort};
@@ -72,22 +71,21 @@ impl FleetTarget {
 
 impl Entry for FleetTarget {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let has_period = self.kind.heartbeat().is_some() || keys.given("heartbeat").is_some();
-        keys.require(if has_period { &["name", "heartbeat"] } else { &["name", "address"] });
+        let has_timing_key = self.has_timing_key(keys);
+        keys.require(if has_timing_key { &["name"] } else { &["name", "address"] });
         let name_expected = "a name in quotes";
         keys.describe("the target's name");
         keys.name(&mut self.name);
-        if has_period {
-            self.visit_period_key(keys);
+        if has_timing_key {
+            self.visit_timing_key(keys);
         } else {
             keys.describe(
             "`HOST:PORT`, `ping://HOST`, `dns://SERVER/NAME` or `heartbeat:PERIOD`. If the host has several addresses, one of them must respond",
         );
             address_key(keys, &mut self.address, &mut self.kind);
         }
-        if let CheckKind::Heartbeat(heartbeat) = &mut self.kind {
-            visit_grace_key(keys, heartbeat);
-        } else {
+        self.visit_check_in_keys(keys);
+        if self.kind.has_probe_settings() {
             self.settings.visit_probe_keys(keys);
             port_keys(keys, &mut self.family, &mut self.want);
             self.exchange.keys(keys);

@@ -78,10 +78,21 @@ fn conversions_agree_with_zdump() {
         let mut lines = section.lines().filter(|line| !line.is_empty());
         let zone = ZoneLoader::default().load(lines.next().unwrap().trim_matches('"')).unwrap();
         let intervals: Vec<Interval> = lines.map(parse_interval).collect();
+        let rules = zone.portable_rules().unwrap();
+        let portable = Zone::from_portable_rules(zone.name(), &rules).unwrap();
         let starts = intervals.iter().map(|interval| interval.from);
         let ends = starts.skip(1).chain([parse_utc("2031-01-01").unwrap()]);
         for (interval, until) in intervals.iter().zip(ends) {
             check_interval(&zone, interval, until);
+            for at in [interval.from, until.offset_by(-1)] {
+                if at >= parse_utc("2026-01-01").unwrap() {
+                    assert_eq!(
+                        portable.local(at).to_string(),
+                        zone.local(at).to_string(),
+                        "{zone}"
+                    );
+                }
+            }
         }
     }
 }

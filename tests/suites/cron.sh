@@ -1,0 +1,13 @@
+#!/bin/sh
+# Compares a year of starts of random cron schedules in several time zones with croniter's
+# Needs: python3-croniter tzdata
+# For: src/model/cron.rs src/base/time_zone
+set -eu
+
+cd "$(dirname "$0")/../.."
+listing=$(mktemp)
+trap 'rm -f "$listing"' EXIT
+# The first python3 on PATH may lack Debian's packages.
+/usr/bin/python3 tests/suites/cron.py 300 >"$listing"
+TCPMON_CRONITER=$listing sh tests/filters.sh run cargo test --quiet --lib -- starts_agree_with_croniter
+echo "cron: $(wc -l <"$listing") schedules agree with croniter"
