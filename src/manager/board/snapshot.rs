@@ -178,10 +178,10 @@ impl RowStatus {
 }
 
 /// Returns statistics over a target's recent results from all agents. Latency percentiles are
-/// omitted for a heartbeat check.
+/// omitted for a kind of check that has no latency.
 fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
     let stats = RecentStats::from_results(rows.iter().flat_map(|row| &row.recent));
-    if rows.iter().any(|row| row.address.kind.is_heartbeat()) {
+    if rows.iter().any(|row| !row.address.kind.measures_latency()) {
         return RecentStats { p50_us: None, p95_us: None, ..stats };
     }
     stats
@@ -302,7 +302,7 @@ pub(super) fn row_status(
         since: row.since(state, timeline),
         flapping: timeline.flapping(now).is_some(),
         at: last.map(|last| last.at),
-        us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
+        us: last.filter(|_| row.target.kind.measures_latency()).map(|last| last.us),
         why: last.and_then(|last| last.why),
         text: row.status_text(),
         loss: row.current().loss().share(),

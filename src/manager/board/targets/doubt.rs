@@ -115,10 +115,9 @@ impl Evidence<'_> {
     /// Returns the targets that test an agent's uplink, as agent-target pairs. The agent is the one
     /// in the pair `row`.
     ///
-    /// The list is empty if the target in `row` is a heartbeat check, because an uplink outage
-    /// doesn't suppress heartbeat failures.
+    /// The list is empty if the target in `row` doesn't depend on the network.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
-        if self.rows[row].target.kind.is_heartbeat() {
+        if !self.rows[row].target.kind.uses_network() {
             return &[];
         }
         &self.rows.layout().anchors[self.rows.layout().agents[row]]

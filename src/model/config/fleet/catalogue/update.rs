@@ -362,7 +362,7 @@ pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<Ta
         group: target.group.clone(),
         agents: if inherits_agents { None } else { target.probers().map(<[Name]>::to_vec) },
         settings: rule_settings(target.effective_settings(Settings::default())),
-        is_heartbeat: target.kind.is_heartbeat(),
+        is_heartbeat: target.kind.has_check_in_url(),
         want: target.want,
         check: check_of(target),
         depends_on: target.depends_on.iter().filter_map(id_of).collect(),
