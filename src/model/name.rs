@@ -28,6 +28,15 @@ impl Hash for Name {
 }
 
 impl Name {
+    /// Iterates over the words in `text` that could be names.
+    pub(crate) fn mentioned_in(text: &str) -> impl Iterator<Item = Name> {
+        let words =
+            text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-'));
+        // A final dot may be part of the name, or end the sentence.
+        let words = words.flat_map(|word| [Some(word), word.strip_suffix('.')]).flatten();
+        words.filter_map(|word| word.parse().ok())
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

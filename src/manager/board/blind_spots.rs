@@ -197,10 +197,10 @@ impl<'a> BlindSpots<'a> {
 
     /// Returns the unmuted targets whose state is stale or unknown because `agent` can't check
     /// them.
-    pub fn lost_targets_of(&self, agent: AgentNo) -> Vec<&'a str> {
+    pub fn lost_targets_of(&self, agent: AgentNo) -> Vec<&'a Name> {
         let name = &self.agents[agent].name;
         let spots = self.all().into_iter().filter(|spot| spot.agent == name);
-        spots.map(|spot| spot.target.as_str()).collect()
+        spots.map(|spot| spot.target).collect()
     }
 
     /// Describes, for each agent, how many targets it can't check and why. Causes that are already

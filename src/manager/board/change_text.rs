@@ -2,6 +2,8 @@
 //!
 //! For example, `db down from attic (1 of 2): refused` says that the target `db` is down as seen by
 //! `attic`, one of its two agents.
+//!
+//! A description is written for an audience, and names only the targets and agents that it may see.
 
 use std::borrow::Borrow;
 use std::time::Duration;
@@ -19,14 +21,20 @@ use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::model::alert::{Change, Condition, Subject};
+use crate::model::config::Selection;
 use crate::model::stats::Ratio;
-use crate::model::{Rules, Wall};
+use crate::model::{Name, Rules, Wall};
 
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
 const LOST_MAX: usize = 20;
 
 /// Returns the one-line description of a change.
-pub(super) fn describe_change(board: &Board, change: &Change, now: Wall) -> String {
+pub(super) fn describe_change(
+    board: &Board,
+    change: &Change,
+    audience: &Selection,
+    now: Wall,
+) -> String {
     let name = change.subject.name();
     let condition = change.is.condition;
     let subject =
@@ -48,7 +56,7 @@ pub(super) fn describe_change(board: &Board, change: &Change, now: Wall) -> Stri
         }
         None => format!("{name} was removed from the fleet"),
         Some(subject) if change.is_past() => describe_past_outage(change, zone_of(board, subject)),
-        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, now),
+        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, audience, now),
         Some(SubjectIndex::Certificate(target)) => {
             let zone = zone_of(board, SubjectIndex::Certificate(target));
             let status =
@@ -59,7 +67,7 @@ pub(super) fn describe_change(board: &Board, change: &Change, now: Wall) -> Stri
             format!("{name} up, but {}", describe_partial_outage(&board.rows, target))
         }
         Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
-            describe_target(board, target, change)
+            describe_target(board, target, change, audience)
         }
     }
 }
@@ -78,15 +86,23 @@ fn zone_of(board: &Board, subject: SubjectIndex) -> &Zone {
 
 /// Describes a change in a target's condition, and names the agents whose results agree with
 /// the new condition.
-fn describe_target(board: &Board, target: TargetNo, change: &Change) -> String {
+fn describe_target(
+    board: &Board,
+    target: TargetNo,
+    change: &Change,
+    audience: &Selection,
+) -> String {
     let name = &board.rows.target_config(target).name;
     let rows = board.rows.agreeing(target, change.is.condition);
-    let agents: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
+    let agents = audience.list_agents(rows.iter().map(|row| &row.agent));
     let total = board.rows.layout().rows_of(target).len();
-    let mut observers = describe_observers(&agents, total);
-    if agents.len() < total {
-        observers += &format!(" ({} of {total})", agents.len());
-    }
+    let observers = match rows.len() {
+        count if count < total => {
+            format!("from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
+        }
+        2.. => format!("from all {total} agents"),
+        _ => format!("from {}", agents.concat()),
+    };
 
     let suffix = duration_suffix(change);
     match change.is.condition {
@@ -110,7 +126,13 @@ fn describe_target(board: &Board, target: TargetNo, change: &Change) -> String {
 
 /// Describes a change in an agent's condition, such as a disconnection or a recovery, including
 /// the cause if it is known.
-fn describe_agent(board: &Board, agent: AgentNo, change: &Change, now: Wall) -> String {
+fn describe_agent(
+    board: &Board,
+    agent: AgentNo,
+    change: &Change,
+    audience: &Selection,
+    now: Wall,
+) -> String {
     let Change { was, is, .. } = change;
     let link = board.agents[agent].link.as_ref();
     let suffix = duration_suffix(change);
@@ -118,15 +140,20 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, now: Wall) -> 
         // An agent that has reconnected keeps the `Away` condition until its results arrive, so
         // describe it as connected but not delivering results.
         (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-            match board.blind_spots().lost_targets_of(agent).as_slice() {
+            match audience.list_targets(board.blind_spots().lost_targets_of(agent)).as_slice() {
                 [] => NOT_DELIVERING.to_string(),
                 lost => {
                     format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
                 }
             }
         }
-        (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.last_error)),
-        (Condition::UplinkDown, _) => describe_uplink_down(board, agent),
+        (Condition::Away, _) => {
+            // The error names another agent if both have the same ID.
+            let error = link.map_or("", |link| &link.last_error);
+            let is_withheld = Name::mentioned_in(error).any(|name| audience.excludes_agent(&name));
+            with_cause("away", if is_withheld { "" } else { error })
+        }
+        (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience),
         (Condition::Trouble, _) => link.and_then(|link| link.problems().next()).unwrap_or_default(),
         (_, Condition::UplinkDown) => {
             let restored =
@@ -153,22 +180,16 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, now: Wall) -> 
 ///
 /// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
 /// network fault that the agent measured, and the targets whose latest probe did not succeed.
-fn describe_uplink_down(board: &Board, agent: AgentNo) -> String {
-    let anchors: Vec<&str> = board.rows.layout().anchors[agent]
-        .iter()
-        .map(|row| board.rows[*row].target.name.as_str())
-        .collect();
+fn describe_uplink_down(board: &Board, agent: AgentNo, audience: &Selection) -> String {
+    let anchors = board.rows.layout().anchors[agent].iter();
+    let anchors = audience.list_targets(anchors.map(|row| &board.rows[*row].target.name));
     if !anchors.is_empty() {
         return format!("lost its uplink: {} down", anchors.join(", "));
     }
 
-    let unresponsive: Vec<&str> = board
-        .rows
-        .of_agent(agent)
-        .map(|row| &board.rows[row])
-        .filter(|row| !row.last_probe_succeeded())
-        .map(|row| row.target.name.as_str())
-        .collect();
+    let rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
+    let unresponsive = audience
+        .list_targets(rows.filter(|row| !row.last_probe_succeeded()).map(|row| &row.target.name));
     let mut details = Vec::new();
     details.extend(describe_path_fault(&board.agents[agent]));
     if !unresponsive.is_empty() {

@@ -37,6 +37,12 @@ pub trait AlertSource {
     /// Builds the alert event for a change, including a description and the target's status as seen
     /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
+    /// Like [`AlertSource::event`], but names only the targets and agents in `audience`.
+    fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
+        let mut event = self.event(change);
+        event.agents.retain(|agent| audience.has_agent(&agent.name));
+        event
+    }
     /// Returns the unmuted targets whose state is unknown or stale (no recent results), each with
     /// the reason why it can't be checked. This includes problems that are too recent to be
     /// reported yet.
@@ -230,9 +236,13 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn event(&self, change: Change) -> AlertEvent {
+        self.event_for(change, &Selection::default())
+    }
+
+    fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
         let board = self.board;
         let change = board.without_gaps(change);
-        let text = describe_change(board, &change, self.now);
+        let text = describe_change(board, &change, audience, self.now);
         let mut event = AlertEvent { change, address: None, why: None, text, agents: Vec::new() };
         if event.is.condition == Condition::Gone {
             return event;
@@ -247,6 +257,7 @@ impl AlertSource for BoardView<'_> {
             return event;
         }
         event.agents = self.agent_views(target);
+        event.agents.retain(|agent| audience.has_agent(&agent.name));
         if matches!(event.is.condition, Condition::Down | Condition::Partly) {
             let failing = board.rows.agreeing(target, Condition::Down);
             event.why = latest_result(&failing).and_then(|last| last.why);

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use crate::base::json::object_fields;
 use crate::base::text::truncate;
-use crate::model::Wall;
 use crate::model::alert::Change;
 use crate::model::config::Catalogue;
+use crate::model::{Name, Wall};
 
 /// Maximum number of events kept.
 pub const EVENTS_MAX: usize = 200;
@@ -59,13 +59,17 @@ impl EventLog {
         self.0.push_back(Arc::new(Event { no, at, text, change }));
     }
 
-    /// Removes the names of targets, groups and agents that were deleted with `remove --with-data`.
-    pub fn redact_forgotten(&mut self, catalogue: &Catalogue) {
-        for event in &mut self.0 {
-            let text = catalogue.redact(&event.text, event.at);
-            if text != event.text {
-                *event = Arc::new(Event { text, change: None, ..**event });
-            }
+    /// Deletes the events that mention a target, group or agent that was removed with
+    /// `remove --with-data`.
+    pub fn drop_forgotten(&mut self, catalogue: &Catalogue) {
+        let Some(last) = self.0.back().cloned() else { return };
+        self.0.retain(|event| {
+            !Name::mentioned_in(&event.text).any(|name| catalogue.has_forgotten(&name, event.at))
+        });
+        // Keep the last number in use, or readers would skip the next events.
+        if self.last_no() != last.no {
+            let text = "events about removed data were deleted".to_string();
+            self.0.push_back(Arc::new(Event { text, change: None, ..*last }));
         }
     }
 }
@@ -85,6 +89,19 @@ mod tests {
         assert_eq!((events.len(), events[0].no), (EVENTS_MAX, 2));
         assert_eq!(events[0].text.len(), EVENT_LEN_MAX);
         assert_eq!(log.after(log.last_no() - 1).len(), 1);
+    }
+
+    #[test]
+    fn events_about_forgotten_names_are_deleted_without_reusing_numbers() {
+        let catalogue = Catalogue::default().forgetting(&[], &["pi".parse().unwrap()], Wall(9));
+        let mut log = EventLog::default();
+        for text in ["agent pi away", "pilot up from hub", "web down from pi, hub"] {
+            log.push(text, None, Wall(1));
+        }
+        log.drop_forgotten(&catalogue);
+        let events = log.after(0);
+        let left: Vec<_> = events.iter().map(|event| (event.no, &*event.text)).collect();
+        assert_eq!(left, [(2, "pilot up from hub"), (3, "events about removed data were deleted")]);
     }
 
     #[test]

@@ -45,7 +45,7 @@ use std::sync::Arc;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
-use crate::model::config::{Catalogue, Fleet};
+use crate::model::config::{Catalogue, Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Wall};
@@ -157,7 +157,7 @@ impl Board {
 
         self.zones = Zones::new(fleet);
         self.active_mutes = None;
-        self.events.redact_forgotten(&catalogue);
+        self.events.drop_forgotten(&catalogue);
         self.rows.set_fleet(fleet, &catalogue, rename, now);
         self.agents.set_fleet(fleet, &catalogue);
         self.targets.set_fleet(&self.rows, rename);
@@ -393,7 +393,7 @@ impl Board {
     /// reason for muting it is appended to the event's text.
     fn log_change(&mut self, change: Change, now: Wall) {
         let change = self.without_gaps(change);
-        let mut text = change_text::describe_change(self, &change, now);
+        let mut text = change_text::describe_change(self, &change, &Selection::default(), now);
         let target = self.find_subject(&change.subject).and_then(SubjectIndex::target);
         if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
             text += &format!(" ({cause})");

@@ -40,7 +40,8 @@ pub(super) fn visible_trouble(
     let targets = rows.of_agent(agent).map(|row| &rows[row].target);
     let (selected, others): (Vec<&Target>, Vec<&Target>) =
         targets.partition(|target| selection.has_target(&target.name));
-    if others.is_empty() {
+    // The agent may still list a target that was taken away from it.
+    if others.is_empty() && link.stale.iter().all(|target| selection.has_target(target)) {
         return VisibleTrouble::All;
     }
     match restrict_link(link, &selected, selection).problems().next() {

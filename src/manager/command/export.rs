@@ -49,7 +49,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 
 /// Writes the records that fall within `window` and belong to the targets in `selection`.
 /// Unparsable records are skipped.
-fn write_records(
+pub(in crate::manager) fn write_records(
     data: &Path,
     fleet: &Fleet,
     selection: &Selection,
@@ -110,7 +110,14 @@ fn write_records(
 /// Returns whether `selection` includes the target that was called `name` at time `at`.
 fn is_selected(matcher: &Matcher, selection: &Selection, name: &Name, at: Wall) -> bool {
     match matcher.find(name, at) {
-        Match::Target(target) => selection.has_part(target, target.group_at(at)),
+        Match::Target(target) => {
+            // Until an agent learns of an edit, its records have the target's old name and address,
+            // which may belong to another group.
+            let groups = target.groups_as(name, matcher.address(name));
+            let is_known = groups.is_empty()
+                || groups.into_iter().any(|group| selection.has_part(target, group));
+            is_known && selection.has_part(target, target.group_at(at))
+        }
         Match::Unassigned => selection.matches((name, None)),
         Match::Forgotten => false,
     }

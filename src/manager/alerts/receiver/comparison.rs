@@ -247,8 +247,7 @@ impl Comparison<'_> {
     /// severity, then any reminders, and finally the outages that have ended.
     ///
     /// Changes that the receiver is not subscribed to are returned separately. An
-    /// entry in `texts` replaces the default description of the events about that subject. Agents
-    /// and targets that the receiver may not see are removed from the events.
+    /// entry in `texts` replaces the default description of the events about that subject.
     pub(super) fn pick_events(
         &self,
         source: &impl AlertSource,
@@ -267,7 +266,7 @@ impl Comparison<'_> {
         // Limit the number of state changes in this message. The rest go into the next one.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
-            wanted.into_iter().map(|change| source.event(change)).collect();
+            wanted.into_iter().map(|change| source.event_for(change, self.part)).collect();
         let all_outages = finished_outages.clone();
         finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
         events.extend(finished_outages);
@@ -280,7 +279,6 @@ impl Comparison<'_> {
             {
                 event.text = text;
             }
-            event.agents.retain(|view| self.part.has_agent(&view.name));
             event.text = self.part.redact(&event.text, |name| {
                 name != event.subject.name() && source.has_target(name)
             });

@@ -158,7 +158,7 @@ impl Receiver {
             self.state.ended_notified = Some(source.last_outage_no());
             self.save_at = Some(now);
         }
-        if self.state.apply_renames(&self.rule, source.catalogue()) {
+        if self.state.apply_renames(&self.rule, &self.part, source.catalogue()) {
             self.save_at = Some(now);
         }
         self.state.drop_obsolete_entries(&self.rule, manager, now);

@@ -8,7 +8,7 @@ use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, Subject, TimedCondition,
 };
-use crate::model::config::Catalogue;
+use crate::model::config::{Catalogue, Selection};
 use crate::model::{Name, Wall};
 use crate::net::delivery::Attempt;
 
@@ -247,7 +247,13 @@ impl ReceiverState {
     ///
     /// If the receiver is an incident service such as PagerDuty, open problems keep their old
     /// target name, because an incident must be resolved under the name that it was opened with.
-    pub(super) fn apply_renames(&mut self, rule: &AlertRule, catalogue: &Catalogue) -> bool {
+    /// They also keep it if the target has left `audience`, because its new name is somebody else's.
+    pub(super) fn apply_renames(
+        &mut self,
+        rule: &AlertRule,
+        audience: &Selection,
+        catalogue: &Catalogue,
+    ) -> bool {
         let named_at = self.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() {
             return false;
@@ -263,9 +269,15 @@ impl ReceiverState {
             needs_saving = true;
         }
         if !rule.has_incidents() {
+            let visible_name = |name: &Name| match catalogue.holder(name, named_at) {
+                Some(target) if !audience.has_part(target, target.group_at(Wall::LAST)) => {
+                    name.clone()
+                }
+                _ => current_name(name),
+            };
             let all = std::mem::take(&mut self.notified).into_iter();
             self.notified =
-                all.map(|(subject, notified)| (subject.renamed(current_name), notified)).collect();
+                all.map(|(subject, notified)| (subject.renamed(visible_name), notified)).collect();
         }
         needs_saving
     }

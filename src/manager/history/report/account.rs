@@ -137,7 +137,7 @@ impl<'w> Accountant<'w> {
 
     /// Returns the comment attached to the maintenance window that covers `target` during `span`.
     /// Returns `None` if the window is no longer in the fleet file, because the catalogue doesn't
-    /// store comments.
+    /// store comments, or if the comment may be about somebody else.
     fn comment(&self, target: &TargetReport, span: Span, exclude: bool) -> Option<String> {
         let fleet = &self.past.fleet;
         let window = fleet.maintenance.iter().find(|window| {
@@ -146,7 +146,7 @@ impl<'w> Accountant<'w> {
                 && occurrence == Some(span)
                 && any_matches(&window.targets, (&target.label, target.group.as_ref()))
         })?;
-        Some(self.part.redact(window.comment.as_ref()?, |name| fleet.target(name).is_some()))
+        window.comment.clone().filter(|_| self.part.may_read_comment(window, fleet))
     }
 
     fn changes(&self, target: &Name, agent: Option<&Name>) -> Cow<'w, [StateChange]> {

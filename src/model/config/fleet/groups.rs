@@ -17,7 +17,7 @@ use crate::model::Name;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
-use crate::model::maintenance::{GROUP, Pattern, TargetAndGroup, any_matches};
+use crate::model::maintenance::{GROUP, Maintenance, Pattern, TargetAndGroup, any_matches};
 use crate::model::stats::Spans;
 
 /// An entry of the `groups` section. Targets join a group through their own `group` key.
@@ -131,6 +131,46 @@ impl Selection {
         }
     }
 
+    /// Returns whether `name` is that of a current agent outside this selection.
+    pub(crate) fn excludes_agent(&self, name: &Name) -> bool {
+        self.excluded_agents.contains(name)
+    }
+
+    /// Returns the selected `agents`, followed by `others` if there are more.
+    pub(crate) fn list_agents<'n>(
+        &self,
+        agents: impl IntoIterator<Item = &'n Name>,
+    ) -> Vec<&'n str> {
+        list_selected(agents, |name| self.has_agent(name))
+    }
+
+    /// Returns the selected `targets`, followed by `others` if there are more.
+    pub(crate) fn list_targets<'n>(
+        &self,
+        targets: impl IntoIterator<Item = &'n Name>,
+    ) -> Vec<&'n str> {
+        list_selected(targets, |name| self.has_target(name))
+    }
+
+    /// Returns whether the comment of a maintenance window concerns only this selection. It doesn't
+    /// if the window lists, or the comment mentions, a target or an agent outside the selection. A
+    /// window for `*` concerns everybody.
+    pub(crate) fn may_read_comment(&self, window: &Maintenance, fleet: &Fleet) -> bool {
+        if self.patterns.is_empty() {
+            return true;
+        }
+        let is_for_everybody = window.targets.contains(&Pattern::any());
+        let mentioned: HashSet<Name> =
+            Name::mentioned_in(window.comment.as_deref().unwrap_or_default()).collect();
+        let mut others =
+            fleet.targets.iter().filter(|target| !self.matches(target.name_and_group()));
+        let is_about_others = others.any(|target| {
+            mentioned.contains(&target.name)
+                || (!is_for_everybody && any_matches(&window.targets, target.name_and_group()))
+        });
+        !is_about_others && !mentioned.iter().any(|name| self.excludes_agent(name))
+    }
+
     /// Redacts `text` by replacing the names of targets and agents outside this selection with
     /// "others". `is_target` returns whether a name is that of a target in the fleet.
     pub fn redact(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
@@ -144,6 +184,19 @@ impl Selection {
         // length of the list, so two calls handle up to four names.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
+}
+
+fn list_selected<'n>(
+    names: impl IntoIterator<Item = &'n Name>,
+    is_selected: impl Fn(&Name) -> bool,
+) -> Vec<&'n str> {
+    let (selected, others): (Vec<&Name>, Vec<&Name>) =
+        names.into_iter().partition(|name| is_selected(name));
+    let mut list: Vec<&str> = selected.into_iter().map(Name::as_str).collect();
+    if !others.is_empty() {
+        list.push("others");
+    }
+    list
 }
 
 /// An agent list that contains only the built-in agent. This is the default for heartbeat checks,
@@ -361,50 +414,46 @@ mod tests {
                     {"name":"shop","address":"h:3","group":"own"}, "erp h:4"]}"#;
 
     #[test]
+    fn a_comment_is_withheld_if_it_may_be_about_another_group() {
+        for (targets, comment, expected) in [
+            (r#""group:c7""#, "new disk for c7-nas", true),
+            (r#""*""#, "the hoster is moving", true),
+            (r#""group:c7""#, "after c3-nas.", false),
+            (r#""*""#, "reboot of c3", false),
+            (r#""c7-nas","c3-nas""#, "new disks", false),
+        ] {
+            let window = format!(
+                r#"{{"targets":[{targets}],"weekly":"Sun 02:00-04:00","comment":"{comment}"}}"#
+            );
+            let text = FLEET.replacen('{', &format!(r#"{{"maintenance":[{window}],"#), 1);
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            let may_read = ["group:c7", "*"].map(|pattern| {
+                fleet
+                    .select(&[pattern.parse().unwrap()])
+                    .may_read_comment(&fleet.maintenance[0], &fleet)
+            });
+            assert_eq!(may_read, [expected, true], "{comment}");
+        }
+    }
+
+    #[test]
     fn whoever_asks_for_a_group_hears_of_nobody_else() {
         let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
-        let text =
-            "c7 sees c7-nas, c3-nas, erp: down from c3, c7, hq (2 of 3), not from c3: c37-nas";
-        for (patterns, targets, agents, cut) in [
-            ("*", "c3-nas c7-nas c7-web shop erp", "c3 c7 hq", text),
-            (
-                "group:c7",
-                "c7-nas c7-web",
-                "c7",
-                "c7 sees c7-nas, others: down from others, c7, others (2 of 3), not from others: c37-nas",
-            ),
+        for (patterns, targets, agents) in [
+            ("*", "c3-nas c7-nas c7-web shop erp", "c3 c7 hq"),
+            ("group:c7", "c7-nas c7-web others", "c7 others"),
             // A group without agents gets the agents that are in no group.
-            (
-                "group:own",
-                "shop",
-                "hq",
-                "others sees others: down from others, hq (2 of 3), not from others: c37-nas",
-            ),
+            ("group:own", "shop others", "hq others"),
             // Selecting targets by name includes every agent that probes them.
-            (
-                "c7-*",
-                "c7-nas c7-web",
-                "c3 c7 hq",
-                "c7 sees c7-nas, others: down from c3, c7, hq (2 of 3), not from c3: c37-nas",
-            ),
-            (
-                "c3-nas group:c3",
-                "c3-nas",
-                "c3",
-                "others sees others, c3-nas, others: down from c3, others (2 of 3), not from c3: c37-nas",
-            ),
+            ("c7-*", "c7-nas c7-web others", "c3 c7 hq"),
+            ("c3-nas group:c3", "c3-nas others", "c3 others"),
         ] {
             let found: Vec<_> = patterns.split(' ').map(|text| text.parse().unwrap()).collect();
             let part = fleet.select(&found);
             let names = fleet.targets.iter().map(|target| &target.name);
-            let names: Vec<&str> =
-                names.filter(|name| part.has_target(name)).map(|name| name.as_str()).collect();
-            assert_eq!(names.join(" "), targets, "{patterns}");
+            assert_eq!(part.list_targets(names).join(" "), targets, "{patterns}");
             let names = fleet.agents.iter().map(|agent| &agent.name);
-            let names: Vec<&str> =
-                names.filter(|name| part.has_agent(name)).map(|name| name.as_str()).collect();
-            assert_eq!(names.join(" "), agents, "{patterns}");
-            assert_eq!(part.redact(text, |name| fleet.target(name).is_some()), cut, "{patterns}");
+            assert_eq!(part.list_agents(names).join(" "), agents, "{patterns}");
         }
     }
 

@@ -85,8 +85,8 @@ pub(super) enum Change {
     ForgottenTarget(TargetId),
     /// All data recorded so far for targets in this group was hidden by `remove --with-data`.
     ForgottenGroup(Name),
-    /// An agent, group or receiver was removed with `remove --with-data`, so its name must be
-    /// redacted from earlier messages.
+    /// An agent, group or receiver was removed with `remove --with-data`, so earlier events that
+    /// mention its name are deleted.
     ForgottenName(Name),
 }
 

@@ -238,6 +238,11 @@ impl Matcher {
         }
     }
 
+    /// Returns the address at which the agent is probing the target that it calls `name`.
+    pub fn address(&self, name: &Name) -> Option<&HostPort> {
+        self.slot(name).map(|slot| &slot.probing.address)
+    }
+
     /// Looks up the target that a record belongs to, given the record's target name and time.
     pub fn find(&self, name: &Name, at: Wall) -> Match<'_> {
         let replaced =

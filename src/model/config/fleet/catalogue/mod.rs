@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::{Fleet, Selection, Settings};
-use crate::base::text::replace_words;
+
 use crate::base::units::Cidr;
 use crate::model::maintenance::{Pattern, Span, any_matches};
 use crate::model::stats::Spans;
@@ -223,15 +223,6 @@ impl Catalogue {
         let versions = self.versions_named(name).filter(|(_, version)| version.span.from <= at);
         let latest = versions.max_by_key(|(_, version)| version.stamp);
         latest.is_some_and(|(_, version)| version.is_forgotten)
-    }
-
-    /// Redacts from `text` the names of everything that was removed with `remove --with-data`. `at`
-    /// is when the text was written, which matters because names can be reused.
-    pub(crate) fn redact(&self, text: &str, at: Wall) -> String {
-        replace_words(text, |word| {
-            let name = word.parse().ok()?;
-            self.has_forgotten(&name, at).then_some("…")
-        })
     }
 
     /// Returns the unique name of each target that `target` has depended on, along with the period

@@ -142,6 +142,16 @@ impl CatalogueTarget {
         !self.version_at(at).state.traits.is_heartbeat
     }
 
+    /// Returns the groups that the target was in while it had this name and, if one is given, this
+    /// address.
+    pub fn groups_as(&self, name: &Name, address: Option<&HostPort>) -> Vec<Option<&Name>> {
+        let versions = self.versions.iter().filter(|version| {
+            version.state.name == *name
+                && address.is_none_or(|address| version.state.address == *address)
+        });
+        versions.map(|version| version.group.as_ref()).collect()
+    }
+
     /// Iterates over all addresses that the target has had, possibly with repeats.
     pub fn endpoints(&self) -> impl Iterator<Item = &HostPort> {
         self.versions.iter().map(|version| &version.state.address)

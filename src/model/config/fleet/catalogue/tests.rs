@@ -248,8 +248,11 @@ fn forgetting_covers_one_target_or_the_time_in_one_group() {
         catalogue(&["a 1", ""]).forgetting(&["a".parse().unwrap()], &[name("pi")], Wall(3_000));
     let again = Arc::new(forgotten).updated(&fleet("a 1 was=a"), Wall(4_000));
     assert_eq!(matches(&again, "+1@1000 1500 3500 4500"), "forgotten forgotten a");
-    assert_eq!(again.redact("a at pi, b", Wall(1_500)), "… at …, b");
-    assert_eq!(again.redact("a is up", Wall(4_500)), "a is up");
+    let is_forgotten = |(text, at)| again.has_forgotten(&name(text), Wall(at));
+    assert_eq!(
+        [("a", 1_500), ("pi", 1_500), ("b", 1_500), ("a", 4_500)].map(is_forgotten),
+        [true, true, false, false]
+    );
 }
 
 #[test]
