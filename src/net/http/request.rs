@@ -68,10 +68,12 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
         match read_line(source, &mut line, &mut budget) {
             Err(MessageError::TooLong) if check_in_query_start(&line).is_some() => {
                 shorten_query(source, &mut line)?;
-                budget = HEAD_BYTES_MAX;
             }
             outcome => outcome.map_err(refuse_head)?,
         }
+    }
+    if check_in_query_start(&line).is_some() {
+        budget = HEAD_BYTES_MAX;
     }
     let mut headers = Headers::default();
     headers.read_from(source, budget).map_err(refuse_head)?;
@@ -376,7 +378,9 @@ mod tests {
     #[test]
     fn a_heartbeat_counts_whatever_its_query() {
         let log = vec![b'x'; 5 * HEAD_BYTES_MAX];
-        for message in [&b"93%"[..], b"%ff", b"\xe9", b"disk is  full", &log] {
+        for message in
+            [&b"93%"[..], b"%ff", b"\xe9", b"disk is  full", &log, &log[..HEAD_BYTES_MAX - 35]]
+        {
             for (path, is_accepted) in [("/beat/a", true), ("http://h/beat/a", true), ("/a", false)]
             {
                 let start = format!("GET {path}?first=1&msg=");
