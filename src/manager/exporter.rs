@@ -441,3 +441,18 @@ fn exported_name(
         Match::Forgotten => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    impl Exports {
+        /// Returns the lines that the export `name` has yet to send.
+        pub(crate) fn unsent(&self, manager: &Shared, name: &Name) -> String {
+            let export = Arc::clone(&lock(&self.running)[name]);
+            let mut outbox = export.open_outbox(manager).unwrap();
+            while export.collect(manager, &mut outbox).unwrap() {}
+            outbox.text
+        }
+    }
+}
