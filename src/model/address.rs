@@ -12,7 +12,9 @@ use super::heartbeat::{CronHeartbeat, PERIOD};
 use super::{CheckKind, DnsCheck, Heartbeat};
 use crate::base::json::text_fields;
 use crate::base::text::QUOTES;
-use crate::base::units::{Host, HostPort, format_duration, parse_duration};
+use crate::base::units::{
+    Host, HostPort, format_duration, parse_duration, refuse_variable_in_host,
+};
 
 /// The placeholder port of a ping target. ICMP has no ports, but older managers reject records
 /// whose address lacks one. Nothing connects to this port.
@@ -53,6 +55,7 @@ impl TargetAddress {
 
     /// Parses a host name or IP address without a port as the address of a ping target.
     pub(crate) fn ping(host: &str) -> Result<TargetAddress, String> {
+        refuse_variable_in_host(host)?;
         let endpoint = with_port(host, PING_PLACEHOLDER_PORT).ok_or(PING_EXPECTED)?;
         Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
     }
@@ -77,6 +80,7 @@ impl TargetAddress {
 
     /// Parses the part of a DNS URI (RFC 4501) that follows `dns://`.
     fn dns(text: &str) -> Result<TargetAddress, String> {
+        refuse_variable_in_host(text)?;
         let (server, question) = text.split_once('/').ok_or(DNS_EXPECTED)?;
         if question.is_empty() || question.starts_with('?') {
             return Err(DNS_EXPECTED.to_string());

@@ -1,6 +1,8 @@
 //! The TLS and certificate details that a probe reports.
 
-use super::{TEXT_LEN_MAX, Wall};
+use std::time::Duration;
+
+use super::{CERT_DAYS_DEFAULT, TEXT_LEN_MAX, Wall};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 
@@ -18,6 +20,19 @@ pub struct Tls {
 
 object_fields!(Tls: version <= TEXT_LEN_MAX, cipher <= TEXT_LEN_MAX, certificate);
 
+impl Tls {
+    /// Returns whether this handshake would hide a worse certificate that `earlier` found behind a
+    /// redirect. A probe that fails may not have come as far as that server.
+    pub(crate) fn may_hide(&self, earlier: &Tls, now: Wall) -> bool {
+        let (Some(own), Some(earlier)) = (&self.certificate, &earlier.certificate) else {
+            return false;
+        };
+        earlier.redirect.is_some()
+            && earlier.redirect != own.redirect
+            && earlier.is_worse_than(own, now)
+    }
+}
+
 /// A summary of a server's certificate chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
@@ -30,9 +45,36 @@ pub struct Certificate {
     pub flaw: Option<Flaw>,
     /// The result of verifying the chain. Older agents do not report it.
     pub trust: Option<Trust>,
+    /// The server that presented the certificate, if an HTTP check was redirected to it.
+    pub(crate) redirect: Option<String>,
 }
 
-object_fields!(Certificate: until, from, issuer <= TEXT_LEN_MAX, flaw, trust);
+object_fields!(Certificate: until, from, issuer <= TEXT_LEN_MAX, flaw, trust, redirect <= TEXT_LEN_MAX);
+
+impl Certificate {
+    /// Returns how long before its expiry the first warning is due, unless `cert_days` is set.
+    ///
+    /// This is at most a quarter of the certificate's lifetime. ACME clients renew when a third is
+    /// left, so a short-lived certificate causes a warning only if its renewal is overdue.
+    pub(crate) fn default_warning_lead(&self) -> Duration {
+        let lead = Duration::from_secs(86_400) * CERT_DAYS_DEFAULT;
+        self.from.map_or(lead, |from| lead.min(self.until.since(from) / 4))
+    }
+
+    /// Returns whether this certificate needs attention more urgently than `other`. Invalid ones
+    /// come first, then those that are due for renewal, then untrusted ones, and then the earliest
+    /// to expire.
+    pub(crate) fn is_worse_than(&self, other: &Certificate, now: Wall) -> bool {
+        self.rank(now) < other.rank(now)
+    }
+
+    fn rank(&self, now: Wall) -> impl Ord {
+        let has_time = self.until.since(now) > self.default_warning_lead();
+        let is_trusted =
+            self.trust.is_none_or(|trust| trust == Trust::Trusted || trust.is_inconclusive());
+        (self.flaw.is_none(), has_time, has_time && is_trusted, self.until)
+    }
+}
 
 words! {
     /// A reason for a client to reject a certificate, even if its issuer is trusted.
@@ -114,5 +156,45 @@ impl Trust {
                 "can't be verified: install ca-certificates, or set SSL_CERT_FILE"
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn certificates_are_ordered_by_urgency() {
+        let day = Duration::from_secs(86_400);
+        let now = Wall(1_800_000_000_000);
+        let certificate = |age_days: u32, days_left: u32, flaw, trust| Certificate {
+            until: now.after(day * days_left),
+            from: Some(now.before(day * age_days)),
+            issuer: String::new(),
+            flaw,
+            trust: Some(trust),
+            redirect: None,
+        };
+        let worst_first = [
+            certificate(1, 300, Some(Flaw::OtherName), Trust::Trusted),
+            certificate(80, 9, None, Trust::Trusted),
+            certificate(80, 10, None, Trust::SelfSigned),
+            certificate(1, 3000, None, Trust::SelfSigned),
+            certificate(1, 5, None, Trust::Trusted),
+            certificate(1, 60, None, Trust::NoAuthorities),
+        ];
+        for pair in worst_first.windows(2) {
+            assert!(pair[0].is_worse_than(&pair[1], now), "{pair:?}");
+            assert!(!pair[0].is_worse_than(&pair[0], now));
+        }
+
+        let tls = |index: usize, redirect: Option<&str>| {
+            let redirect = redirect.map(String::from);
+            let certificate = Some(Certificate { redirect, ..worst_first[index].clone() });
+            Tls { version: String::new(), cipher: String::new(), certificate }
+        };
+        assert!(tls(5, None).may_hide(&tls(1, Some("www")), now));
+        assert!(!tls(0, None).may_hide(&tls(1, Some("www")), now), "a worse one counts");
+        assert!(!tls(5, Some("www")).may_hide(&tls(1, Some("www")), now), "so does a renewal");
     }
 }

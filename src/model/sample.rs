@@ -113,6 +113,12 @@ impl Measurement {
 }
 
 impl Sample {
+    /// Returns whether the probe succeeded without any TLS handshake. A target that is checked without
+    /// TLS has a certificate only as long as it redirects to HTTPS.
+    pub(crate) fn succeeded_without_tls(&self) -> bool {
+        self.ok() && self.phases.tls.is_none() && self.tls.is_none()
+    }
+
     /// Returns what the probe measured, or `None` if it reveals nothing about the path, as with a
     /// refused connection, a failed lookup or a heartbeat.
     ///

@@ -247,6 +247,7 @@ mod tests {
                 issuer: String::new(),
                 flaw,
                 trust: Some(trust),
+                redirect: None,
             });
             let (version, cipher) = (String::new(), String::new());
             let seen = Tls { version, cipher, certificate };

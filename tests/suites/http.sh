@@ -1,7 +1,7 @@
 #!/bin/sh
 # Compares the verdicts of HTTP checks with those of curl, against nginx and Apache
 # Needs: root namespaces iproute2 nginx-light apache2-bin curl openssl python3
-# For: src/probe/http src/net/http src/model/http src/model/config/http.rs
+# For: src/probe/http src/net/http src/model/http src/model/config/http
 # The optional argument is the directory of the programs.
 set -eu
 

@@ -28,6 +28,12 @@ http {
   server { listen 80 default_server; return 404; }
   server { listen 8443 ssl; ssl_protocols TLSv1.2; ssl_ciphers AES128-SHA; }
   server {
+    listen 8445 ssl; ssl_certificate parked.crt; ssl_certificate_key parked.key;
+  }
+  server {
+    listen 8446 ssl; ssl_certificate ending.crt; ssl_certificate_key ending.key;
+  }
+  server {
     listen 80; listen 443 ssl; server_name site.test www.site.test other.test backend.test;
     location = /empty { return 204; }
     location = /busy { return 503; }
@@ -57,12 +63,31 @@ http {
     location = /chunked { sub_filter_once off; sub_filter article story; try_files /long.html =404; }
     location = /latin1.html { charset iso-8859-1; }
     location = /koi8.html { charset koi8-r; }
+    location = /cp1251.html { charset windows-1251; }
+    location = /binary.html { add_header Content-Encoding binary; try_files /index.html =404; }
+    location = /parked { return 301 https://www.site.test:8445/; }
+    location = /ending { return 301 https://www.site.test:8446/; }
+    location = /shut { if ($scheme = http) { return 301 https://$host/shut; } return 403; }
+    location = /to-shut { return 302 /shut; }
+    location = /firewall {
+      if ($http_user_agent != watch) { return 403; }
+      if ($host = site.test) { return 301 http://www.site.test/firewall; }
+      return 200 "Welcome";
+    }
+    location = /rpc {
+      if ($host = site.test) { return 308 http://www.site.test/rpc; }
+      if ($content_type != application/json) { return 415; }
+      return 200;
+    }
+    location = /post-plain { return 307 http://site.test/post; }
+    location = /post-elsewhere { return 307 http://other.test/post; }
+    location = /query { if ($arg_token != TOKEN) { return 403; } return 200; }
     location = /packed.html { gzip_static always; }
   }
 }
 """.replace("TOKEN", TOKEN)
 
-APACHE_MODULES = "mpm_event authz_core authz_user authn_core authn_file auth_basic alias dir mime filter deflate include rewrite ssl"
+APACHE_MODULES = "mpm_event authz_core authz_user authn_core authn_file auth_basic auth_digest alias dir mime filter deflate include rewrite ssl"
 APACHE = """
 ServerName site.test
 Listen 8080
@@ -88,6 +113,12 @@ RewriteRule ^/shop$ /index.html
 <Location /private/>
   AuthType Basic
   AuthName site
+  AuthUserFile passwords
+  Require valid-user
+</Location>
+<Location /camera>
+  AuthType Digest
+  AuthName camera
   AuthUserFile passwords
   Require valid-user
 </Location>
@@ -117,11 +148,14 @@ class Case:
     address: str = ""
     # The documented reason why curl comes to another verdict.
     difference: str = ""
+    # Text that `status NAME` must show.
+    shows: str = ""
 
 
 LOGIN = {"user": "me", "password": "${PASSWORD}"}
 WELCOME = {"body": "Welcome"}
 ANY = {"redirects": "any"}
+POST = {"request_body": "a=1"}
 N, A = "http://site.test", "http://site.test:8080"
 CASES = [
     Case(f"{N}/", "up"),
@@ -185,6 +219,25 @@ CASES = [
     Case(f"{A}/", "down", {"method": "DELETE"}),
     Case("https://site.test:8444/long.html", "down", WELCOME),
     Case("https://site.test:8444/moved", "up", WELCOME),
+    Case(f"{N}/shut", "down"),
+    Case(f"{A}/dir", "down"),
+    Case(f"{N}/firewall", "up", {**WELCOME, **LOGIN, "headers": {"User-Agent": "watch"}}),
+    Case(f"{N}/rpc", "up", {"request_body": "{}", "headers": {"Content-Type": "application/json"}}),
+    Case(f"{N}/query?token=${{env:TOKEN}}", "up"),
+    Case(f"{N}/cp1251.html", "down", WELCOME),
+    Case(f"{N}/cp1251.html", "up", {"body_absent": "error"}),
+    Case(f"{A}/camera", "down", LOGIN, shows="Digest authentication is not supported"),
+    Case("https://site.test/parked", "down", shows="is for another name"),
+    Case(f"{N}/ending", "up", shows="at www.site.test:8446 after a redirect"),
+    Case("https://site.test/ending", "up", shows="at www.site.test:8446 after a redirect"),
+    Case(f"{N}/health.json", "up", {"json_tests": {"workers": {"min": 1, "max": 10}}}),
+    Case(f"{N}/health.json", "down", {"json_tests": {"workers": {"min": 10}}}, shows="a number of at least 10"),
+    Case(f"{N}/parked", "up", difference="a bad certificate is a warning", shows="is for another name"),
+    Case(f"{N}/binary.html", "up", WELCOME, difference="curl refuses an unknown Content-Encoding"),
+    Case(f"{A}/camera", "up", {"status": 401}, difference="an explicit status"),
+    Case(f"{N}/to-shut", "up", difference="a redirect to a login"),
+    Case("https://site.test/post-plain", "unknown", POST, difference="a body without TLS", shows="without TLS"),
+    Case(f"{N}/post-elsewhere", "unknown", {**ANY, **POST}, difference="a body for another host", shows="another host"),
     Case(f"{N}/to-login", "up", difference="a redirect to a login"),
     Case(f"{N}/elsewhere-broken", "up", difference="a redirect to another host"),
     Case(f"{N}/app", "up", {"status": 302}, difference="an explicit 3xx status"),
@@ -213,6 +266,7 @@ def prepare_files():
         "latin1.html": "Grüße".encode("latin1"),
         "page.html.latin1": "Grüße".encode("latin1"),
         "koi8.html": "Привет".encode("koi8-r"),
+        "cp1251.html": "Ошибка".encode("cp1251"),
         "packed.html.gz": gzip.compress(b"Welcome"),
         "health.json": b'{"status": "UP", "workers": 4}',
     }
@@ -220,7 +274,11 @@ def prepare_files():
         Path("www", name).write_bytes(content)
     Path("passwords").write_text("me:" + run("openssl", "passwd", "-apr1", PASSWORD))
     names = "subjectAltName=DNS:site.test,DNS:www.site.test,DNS:backend.test"
-    run(*"openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=site.test -keyout site.key -out site.crt -addext".split(), names)
+    for name, days, extension in ("site", 90, names), ("ending", 5, names), ("parked", 90, "subjectAltName=DNS:parking.test"):
+        options = f"-newkey rsa:2048 -nodes -days {days} -subj /CN={name} -keyout {name}.key -out {name}.crt"
+        run("openssl", "req", "-x509", *options.split(), "-addext", extension)
+        with open("trusted.crt", "a") as trusted:
+            trusted.write(Path(f"{name}.crt").read_text())
     Path("nginx.conf").write_text(NGINX)
     modules = [f"LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so\n" for name in APACHE_MODULES.split()]
     Path("apache.conf").write_text("".join(modules) + APACHE)
@@ -234,7 +292,7 @@ def port_of(url):
 def target_of(number, case):
     url = urlsplit(case.url)
     target = {"name": f"t{number}", "address": f"{case.address or url.hostname}:{port_of(url)}"}
-    target["script"] = {"preset": url.scheme, "path": url.path, **case.options}
+    target["script"] = {"preset": url.scheme, "path": url._replace(scheme="", netloc="").geturl(), **case.options}
     if case.address:
         target["server_name"] = url.hostname
     if url.scheme == "https":
@@ -245,7 +303,7 @@ def target_of(number, case):
 def curl_state(case):
     """Returns what `curl -fL` and a look at its output say about a case."""
     options = json.loads(json.dumps(case.options).replace("${PASSWORD}", PASSWORD).replace("${TOKEN}", TOKEN))
-    command = "curl -q -sfL --noproxy * --max-redirs 10 --max-time 60 --cookie /dev/null --compressed --cacert site.crt".split()
+    command = "curl -q -sfL --noproxy * --max-redirs 10 --max-time 60 --cookie /dev/null --compressed --cacert trusted.crt".split()
     command += ["--output", "body", "--write-out", "%{content_type}"]
     if case.address:
         command += ["--connect-to", f"{urlsplit(case.url).hostname}::{case.address}:"]
@@ -259,13 +317,15 @@ def curl_state(case):
         command += ["--header", f"{name}: {value}"]
 
     Path("body").write_bytes(b"")
-    result = subprocess.run([*command, case.url], capture_output=True, text=True)
+    result = subprocess.run([*command, case.url.replace("${env:TOKEN}", TOKEN)], capture_output=True, text=True)
     body = Path("body").read_bytes().decode(result.stdout.partition("charset=")[2] or "utf-8")
     is_up = result.returncode == 0 and options.get("body", "") in body
     if "body_absent" in options:
         is_up = is_up and options["body_absent"] not in body
     if "json" in options:
         is_up = is_up and body.startswith("{") and options["json"].items() <= json.loads(body).items()
+    for key, tests in options.get("json_tests", {}).items():
+        is_up = is_up and tests["min"] <= json.loads(body)[key] <= tests.get("max", float("inf"))
     return "up" if is_up else "down"
 
 
@@ -300,10 +360,10 @@ def main():
     for url in N, A:
         wait_for(url, lambda: curl_state(Case(url, "up")) == "up")
 
-    defaults = {"interval": "1m", "timeout": "1m", "down_after": 1, "up_after": 1}
+    defaults = {"interval": "1m", "timeout": "1m", "down_after": 1, "up_after": 1, "cert_days": 14}
     targets = [target_of(number, case) for number, case in enumerate(CASES)]
     Path("fleet.json").write_text(json.dumps({"defaults": defaults, "targets": targets}))
-    environment = {**os.environ, "TOKEN": TOKEN, "PASSWORD": PASSWORD, "SSL_CERT_FILE": os.path.abspath("site.crt")}
+    environment = {**os.environ, "TOKEN": TOKEN, "PASSWORD": PASSWORD, "SSL_CERT_FILE": os.path.abspath("trusted.crt")}
     with open("manager.log", "w") as log:
         command = [MANAGER, "serve", "--config", "fleet.json", "--data", "data"]
         servers.append(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
@@ -313,13 +373,15 @@ def main():
     for number, case in enumerate(CASES):
         state = states[f"t{number}"]
         curl = curl_state(case)
+        shown = run(MANAGER, "status", f"t{number}", "--data", "data", "--columns", "400")
         is_right = state == case.state and (state == curl) != bool(case.difference)
+        is_right = is_right and case.shows in shown and TOKEN not in shown
         agreed += state == curl
         failed += not is_right
         options = json.dumps(case.options, ensure_ascii=False) if case.options else ""
         print(f"{'ok  ' if is_right else 'FAIL'} {state:7} curl {curl:4} {case.url} {options} {case.difference}")
         if not is_right:
-            print(run(MANAGER, "status", f"t{number}", "--data", "data"))
+            print(shown)
     for server in servers:
         server.terminate()
         server.wait()

@@ -91,12 +91,16 @@ ping_groups() { ip netns exec "$near" sysctl -q net.ipv4.ping_group_range="$1"; 
 
 for variant in iputils busybox inetutils toybox; do
     # toybox has no raw sockets.
-    if [ $variant = toybox ]; then ping_groups "0 0"; fi
+    remedy=CAP_NET_RAW
+    if [ $variant = toybox ]; then
+        remedy=ping_group_range
+        ping_groups "0 0"
+    fi
     serve "$variant" env PATH="$dir/$variant.bin:$PATH"
     for target in four six named; do expect $target up; done
     expect dead down "no reply within"
     expect unrouted down "network is unreachable"
-    expect foreign down "the reply came from another address, 10.96.0.1"
+    expect foreign down "the reply came from another address, 10.97.0.2"
     wait_for 40 "20 replies from the lossy host" has_replies lossy 20
     loss=$(value lossy loss)
     check "$variant: loss of every fourth echo" "$loss" "0.15 to 0.4" awk "BEGIN { exit !($loss >= 0.15 && $loss <= 0.4) }"
@@ -110,7 +114,7 @@ for variant in iputils busybox inetutils toybox; do
     # If no group may use ping sockets, ping needs the capability.
     ping_groups "1 0"
     serve "$variant-forbidden" env PATH="$dir/$variant.bin:$PATH" setpriv --bounding-set -net_raw
-    for target in four dead; do expect $target unknown ping_group_range; done
+    for target in four dead; do expect $target unknown $remedy; done
     stop
 done
 

@@ -23,8 +23,14 @@ fn check(line: &str) -> Result<Check, String> {
 /// Returns the result of a probe that took 250 ms, with a certificate that expires in `days` days.
 fn probe_result(failure: Option<FailureKind>, days: u32) -> CheckResult {
     let until = NOW.after(DAY * days);
-    let certificate =
-        Some(Certificate { until, from: None, issuer: String::new(), flaw: None, trust: None });
+    let certificate = Some(Certificate {
+        until,
+        from: None,
+        issuer: String::new(),
+        flaw: None,
+        trust: None,
+        redirect: None,
+    });
     CheckResult {
         took: Duration::from_millis(250),
         tls: Some(Tls { version: String::new(), cipher: String::new(), certificate }),

@@ -1,6 +1,7 @@
 //! The user name and password in a URL (RFC 3986, section 3.2.1).
 
 use super::Secret;
+use super::template::EXPLICIT_START;
 use crate::base::crypto::base64_string;
 use crate::base::units::percent_decode_leniently;
 
@@ -20,6 +21,13 @@ pub(crate) fn split_user_info(url: &str) -> Option<SplitUrl<'_>> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let at = rest[..authority_end].rfind('@')?;
     Some(SplitUrl { before, user_info: &rest[..at], after: &rest[at + 1..] })
+}
+
+/// Splits `user:password` at the first colon that isn't part of a variable such as `${env:USER}`.
+pub(crate) fn split_login(user_info: &str) -> Option<(&str, &str)> {
+    let mut colons = user_info.match_indices(':').map(|(at, _)| at);
+    let at = colons.find(|at| !user_info[..=*at].ends_with(EXPLICIT_START))?;
+    Some((&user_info[..at], &user_info[at + 1..]))
 }
 
 /// A decoded user name and password. Some services take a token as the user name, so both are
@@ -46,7 +54,7 @@ impl Credentials {
     /// Decodes `user:password`. A `%` that does not start an escape is taken literally, because
     /// people paste passwords without encoding them.
     pub(crate) fn parse(user_info: &str) -> Credentials {
-        let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
+        let (user, password) = split_login(user_info).unwrap_or((user_info, ""));
         Credentials { user: decode(user), password: decode(password) }
     }
 

@@ -9,13 +9,15 @@
 
 mod credentials;
 mod definition;
+mod free_text;
 mod headers;
 mod template;
 
 use std::fmt;
 
-pub(crate) use credentials::{Credentials, split_user_info};
+pub(crate) use credentials::{Credentials, split_login, split_user_info};
 pub(crate) use definition::{RequestPart, Secrecy, is_plain_header, redactor_for};
+pub(crate) use free_text::FreeText;
 pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
 pub(crate) use template::{Environment, Template};
 

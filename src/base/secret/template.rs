@@ -1,4 +1,4 @@
-//! Text that refers to environment variables as `${NAME}`.
+//! Text that refers to environment variables as `${NAME}` or `${env:NAME}`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,14 +6,17 @@ use std::str::FromStr;
 use super::{HIDDEN, Secret, split_user_info};
 use crate::base::units::percent_encode;
 
+/// The start of a variable in the spelling that also works in a path or a request body.
+pub(super) const EXPLICIT_START: &str = "${env:";
+
 /// A function that looks up an environment variable. Outside tests, it is
 /// `sys::environment::variable`.
 pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A configuration value that may be secret and may refer to environment variables.
 ///
-/// `${NAME}` stands for an environment variable, and `$${` for a literal `${`. Any other `$` has no
-/// special meaning.
+/// `${NAME}` and `${env:NAME}` stand for an environment variable, and `$${` for a literal `${`. Any
+/// other `$` has no special meaning.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(crate) struct Template(String);
 
@@ -53,7 +56,7 @@ impl Template {
 
     /// Returns whether the text refers to any environment variable.
     pub(crate) fn has_variables(&self) -> bool {
-        self.parts().iter().any(|part| matches!(part, Part::Variable(_)))
+        self.parts().iter().any(|part| matches!(part, Part::Variable { .. }))
     }
 
     /// Returns a form that is safe to display. It contains only the `${NAME}` variable references,
@@ -61,8 +64,8 @@ impl Template {
     pub(crate) fn redacted(&self) -> String {
         let mut text = String::new();
         for part in self.parts() {
-            if let Part::Variable(name) = part {
-                text += &format!("${{{name}}}");
+            if let Part::Variable { name, is_explicit } = part {
+                text.extend([if is_explicit { EXPLICIT_START } else { "${" }, name, "}"]);
             }
         }
         if text.is_empty() { HIDDEN.to_string() } else { text }
@@ -105,9 +108,13 @@ impl fmt::Debug for Template {
     }
 }
 
-enum Part<'a> {
+pub(super) enum Part<'a> {
     Literal(&'a str),
-    Variable(&'a str),
+    Variable {
+        name: &'a str,
+        /// Whether the variable is written as `${env:NAME}`.
+        is_explicit: bool,
+    },
 }
 
 /// Splits text into literal parts and variables. Returns `None` if a reference is malformed.
@@ -122,18 +129,19 @@ fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
             rest = after;
             continue;
         }
-        let (name, after_name) = after.split_once('}')?;
+        let (reference, after_name) = after.split_once('}')?;
+        let name = reference.strip_prefix("env:").unwrap_or(reference);
         if !is_variable_name(name) {
             return None;
         }
-        parts.push(Part::Variable(name));
+        parts.push(Part::Variable { name, is_explicit: name != reference });
         rest = after_name;
     }
     parts.push(Part::Literal(rest));
     Some(parts)
 }
 
-fn is_variable_name(name: &str) -> bool {
+pub(super) fn is_variable_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
@@ -151,11 +159,14 @@ fn expand_text(
     for part in parse_parts(text).expect("a template is validated when it is created") {
         match part {
             Part::Literal(literal) => expanded += literal,
-            Part::Variable(name) => match environment(name) {
-                Some(value) if !value.is_empty() => expanded += &encode(&value),
-                _ => return Err(MissingVariable(name.to_string())),
-            },
+            Part::Variable { name, .. } => expanded += &encode(&look_up(name, environment)?),
         }
     }
     Ok(expanded)
+}
+
+/// Returns the value of a variable, unless it is unset or empty.
+pub(super) fn look_up(name: &str, environment: Environment<'_>) -> Result<String, MissingVariable> {
+    let value = environment(name).filter(|value| !value.is_empty());
+    value.ok_or_else(|| MissingVariable(name.to_string()))
 }

@@ -146,6 +146,7 @@ impl FromStr for HostPort {
 
     fn from_str(text: &str) -> Result<HostPort, String> {
         let text = text.trim_matches(QUOTES);
+        refuse_variable_in_host(text)?;
         let (host, port) = text.rsplit_once(':').ok_or(ADDRESS_EXPECTED)?;
         if port.is_empty() || !port.bytes().all(|b| b.is_ascii_digit()) {
             return Err(ADDRESS_EXPECTED.into());
@@ -165,6 +166,17 @@ impl FromStr for HostPort {
         };
         Ok(HostPort { host, port })
     }
+}
+
+/// Fails if `host` contains `${`, because a user may expect a variable to be expanded there.
+pub(crate) fn refuse_variable_in_host(host: &str) -> Result<(), String> {
+    if host.contains("${") {
+        return Err(
+            "expected a host name without environment variables, which aren't expanded there"
+                .into(),
+        );
+    }
+    Ok(())
 }
 
 /// Returns whether `host` is a valid ASCII host name or IPv4 address.

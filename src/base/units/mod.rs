@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use crate::base::json::{Field, Value};
 
+pub(crate) use address::refuse_variable_in_host;
 pub use address::{Family, Host, HostPort, is_host};
 pub use address_scope::AddressScope;
 pub use cidr::{AddressFilter, Cidr};

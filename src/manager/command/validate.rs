@@ -52,6 +52,12 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     for warning in tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()) {
         out += &format!("warning: {warning}\n");
     }
+    for target in &fleet.targets {
+        let Some(preset) = target.exchange.http_preset() else { continue };
+        for warning in preset.literal_warnings() {
+            out += &format!("warning: target {}: {warning}\n", target.name);
+        }
+    }
     if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }

@@ -351,6 +351,11 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
         }
     }
 
+    let is_weaker = |name: &&str| {
+        let agent = agents.iter().find(|agent| agent.name.as_str() == *name);
+        let limitations = agent.and_then(|agent| agent.link.as_ref()?.limitations.as_ref());
+        limitations.is_some_and(|limitations| limitations.weakens(target.name))
+    };
     match (failing.len(), healthy.len()) {
         (0, 0) => {
             describe_unavailable_agents(agents.iter().filter(|agent| cell(target, agent).is_some()))
@@ -360,6 +365,9 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
         (1, 0) if agents.len() == 1 || target.address.kind.has_check_in_url() => String::new(),
         (1, 0) => format!("seen only from {}", failing[0]),
         (_, 0) => "the service itself".to_string(),
+        _ if healthy.iter().all(is_weaker) && !failing.iter().any(is_weaker) => {
+            "only a weaker check passes".to_string()
+        }
         _ if failing.len() > healthy.len() => {
             format!("fine from {} only", format_list(&healthy, NAMED_MAX))
         }
@@ -369,11 +377,13 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
     use std::time::Duration;
 
     use super::*;
     use crate::manager::board::{Board, LinkState};
     use crate::manager::silences::Muted;
+    use crate::model::config::Capabilities;
     use crate::model::record::{Body, Record};
     use crate::model::{Epoch, Failure, MonitoredTarget, Phases, ProbeSettings, Sample, Target};
 
@@ -397,8 +407,14 @@ mod tests {
         for (at, name) in places.split(' ').enumerate() {
             let agent = names[at].parse().unwrap();
             let connected = !name.ends_with('-');
-            let link =
+            let mut link =
                 LinkState { connected, since: NOW.before(terms.interval), ..LinkState::default() };
+            if name == "old" {
+                let mut website = target(0);
+                Arc::make_mut(&mut website.terms).kind = CheckKind::Http(Arc::default());
+                let (_, limitations) = Capabilities::of_older_agent(true).adapt(&[website].into());
+                link.limitations = Some(Arc::new(limitations));
+            }
             board.set_link(&agent, link, NOW);
             for seq in 1..=500u64 {
                 let no = seq as usize % targets.len();
@@ -459,6 +475,12 @@ mod tests {
         ] {
             assert_eq!(short_reason(FailureKind::Mismatch, text), expected);
         }
+    }
+
+    #[test]
+    fn the_network_is_not_blamed_if_only_an_older_agent_succeeds() {
+        assert_eq!(seen("a old", &["x+"])[1], "t00: refused, 7ms: only a weaker check passes");
+        assert_eq!(seen("a b old", &["x++"])[1], "t00: refused, 7ms, 7ms: the path from a");
     }
 
     #[test]

@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
+use crate::base::text::escape;
 use crate::base::time_zone::Zone;
 use crate::base::units::pluralize;
-use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
+use crate::model::{Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// How many days before a certificate expires to send each reminder after the first warning.
@@ -21,16 +22,10 @@ pub fn worst<'c>(seen: impl Iterator<Item = &'c Certificate>) -> Option<&'c Cert
 /// Returns the times at which to warn that a certificate is about to expire.
 ///
 /// The first warning comes `cert_days` days before expiry; `Some(0)` disables all warnings. If
-/// `cert_days` is `None`, a default is used, capped at a quarter of the certificate's lifetime.
-/// ACME clients renew when a third of the lifetime is left, so a short-lived certificate then
-/// causes a warning only if its renewal is overdue.
+/// `cert_days` is `None`, [`Certificate::default_warning_lead`] applies.
 fn warning_times(certificate: &Certificate, cert_days: Option<u32>) -> impl Iterator<Item = Wall> {
     let expiry = certificate.until;
-    let first_lead = match (cert_days, certificate.from) {
-        (Some(days), _) => DAY * days,
-        (None, Some(from)) => (expiry.since(from) / 4).min(DAY * CERT_DAYS_DEFAULT),
-        (None, None) => DAY * CERT_DAYS_DEFAULT,
-    };
+    let first_lead = cert_days.map_or(certificate.default_warning_lead(), |days| DAY * days);
     let reminders =
         REMINDER_DAYS.into_iter().map(|days| DAY * days).filter(move |lead| *lead < first_lead);
     let first = if first_lead.is_zero() { None } else { Some(first_lead) };
@@ -55,10 +50,14 @@ pub fn next_warning(certificate: &Certificate, cert_days: Option<u32>, now: Wall
 /// `has expired (3 Jan 2027)`. The date is formatted in `zone`.
 pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
     let date = zone.local(certificate.until).date().in_words();
-    match certificate.flaw {
+    let status = match certificate.flaw {
         Some(_) if certificate.until > now => status_text(certificate, now),
         _ if certificate.until.since(now) >= DAY * 61 => format!("is valid until {date}"),
         _ => format!("{} ({date})", status_text(certificate, now)),
+    };
+    match &certificate.redirect {
+        Some(server) => format!("{status}, at {} after a redirect", escape(server)),
+        None => status,
     }
 }
 
@@ -88,7 +87,14 @@ mod tests {
     use crate::base::units::parse_utc;
 
     fn good(until: Wall) -> Certificate {
-        Certificate { until, from: None, issuer: String::new(), flaw: None, trust: None }
+        Certificate {
+            until,
+            from: None,
+            issuer: String::new(),
+            flaw: None,
+            trust: None,
+            redirect: None,
+        }
     }
 
     #[test]

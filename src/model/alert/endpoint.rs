@@ -7,7 +7,9 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-use crate::base::secret::{Credentials, Environment, HIDDEN, Redactor, Template, split_user_info};
+use crate::base::secret::{
+    Credentials, Environment, HIDDEN, Redactor, Template, split_login, split_user_info,
+};
 use crate::base::units::{HostPort, HttpUrl};
 
 /// A URL type that identifies a server and contains no credentials.
@@ -129,7 +131,7 @@ impl<T: ServerUrl> UrlTemplate<T> {
         let Some(url) = split_user_info(self.source()) else {
             return self.source().to_string();
         };
-        match url.user_info.split_once(':') {
+        match split_login(url.user_info) {
             Some((user, password)) => {
                 let password = password.parse().map_or(HIDDEN.into(), |t: Template| t.redacted());
                 format!("{}{user}:{password}@{}", url.before, url.after)

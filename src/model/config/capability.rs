@@ -12,6 +12,7 @@ use std::sync::Arc;
 use super::http::to_script_target;
 use crate::base::json::{Field, Value};
 use crate::base::text::format_list;
+use crate::model::http::HttpCheck;
 use crate::model::script::{CertRule, Step};
 use crate::model::{CheckKind, Name, Target};
 
@@ -28,8 +29,8 @@ struct Capability {
     /// not be sent to the agent.
     downgrade: fn(&Target) -> Option<Target>,
     /// Describes what an agent without this capability does differently, as a phrase that completes
-    /// "the agent ...". `None` if there is no visible difference.
-    caveat: Option<&'static str>,
+    /// "the agent ...". Returns `None` if there is no visible difference for this target.
+    caveat: fn(&Target) -> Option<&'static str>,
 }
 
 const TRUSTED_CERT: &str = "trusted-cert";
@@ -44,45 +45,52 @@ const CAPABILITIES: &[Capability] = &[
         word: TRUSTED_CERT,
         is_needed_by: needs_trusted_cert,
         downgrade: require_cert_instead,
-        caveat: Some("takes \"cert\": \"trusted\" for \"required\""),
+        caveat: |_| Some("takes \"cert\": \"trusted\" for \"required\""),
     },
     Capability {
         word: "ping",
         is_needed_by: |target| target.kind == CheckKind::Ping,
         downgrade: |_| None,
-        caveat: None,
+        caveat: |_| None,
     },
     Capability {
         word: "dns",
         is_needed_by: |target| matches!(target.kind, CheckKind::Dns(_)),
         downgrade: |_| None,
-        caveat: None,
+        caveat: |_| None,
     },
     Capability {
         word: "heartbeat",
         is_needed_by: |target| matches!(target.kind, CheckKind::Heartbeat(_)),
         downgrade: |_| None,
-        caveat: None,
+        caveat: |_| None,
     },
     Capability {
         word: "http",
         is_needed_by: |target| matches!(target.kind, CheckKind::Http(_)),
         downgrade: to_script_target,
-        caveat: None,
+        caveat: |target| {
+            is_http_with(target, HttpCheck::follows_redirects)
+                .then_some("runs a weaker HTTP check that follows no redirects")
+        },
     },
     Capability {
         word: "link-local",
         is_needed_by: |target| target.address.host.zoned().is_some(),
         downgrade: |_| None,
-        caveat: None,
+        caveat: |_| None,
     },
     Capability {
         word: "cron",
         is_needed_by: |target| matches!(target.kind, CheckKind::Cron(_)),
         downgrade: |_| None,
-        caveat: None,
+        caveat: |_| None,
     },
 ];
+
+fn is_http_with(target: &Target, condition: fn(&HttpCheck) -> bool) -> bool {
+    matches!(&target.kind, CheckKind::Http(check) if condition(check))
+}
 
 fn needs_trusted_cert(target: &Target) -> bool {
     let mut steps = target.script.steps.iter();
@@ -152,6 +160,7 @@ fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Targ
     let mut adapted = Vec::new();
     'targets: for original in targets.iter() {
         let mut target = original.clone();
+        let mut caveats = Vec::new();
         for capability in missing.iter().rev() {
             if !(capability.is_needed_by)(&target) {
                 continue;
@@ -160,10 +169,11 @@ fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Targ
                 limitations.0.insert(target.name, Limitation::Withheld);
                 continue 'targets;
             };
+            caveats.extend((capability.caveat)(&target));
             target = downgraded;
-            if let Some(caveat) = capability.caveat {
-                limitations.0.insert(target.name.clone(), Limitation::Downgraded(caveat));
-            }
+        }
+        if !caveats.is_empty() {
+            limitations.0.insert(target.name.clone(), Limitation::Downgraded(caveats));
         }
         adapted.push(target);
     }
@@ -171,11 +181,11 @@ fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Targ
 }
 
 /// How a target is affected when its agent lacks a feature that the target needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum Limitation {
     Withheld,
-    /// The agent runs a weaker check. The string describes the difference.
-    Downgraded(&'static str),
+    /// The agent runs a weaker check. The strings describe the differences.
+    Downgraded(Vec<&'static str>),
 }
 
 /// The targets that an agent can't check as configured.
@@ -189,6 +199,11 @@ impl Limitations {
         self.0.get(target) == Some(&Limitation::Withheld)
     }
 
+    /// Returns whether the agent runs a weaker check of `target` than is configured.
+    pub(crate) fn weakens(&self, target: &Name) -> bool {
+        matches!(self.0.get(target), Some(Limitation::Downgraded(_)))
+    }
+
     /// Describes which targets an agent can't check as configured, and how to fix that. The text
     /// completes the sentence "agent NAME ...". Returns `None` if there are no limitations.
     pub(crate) fn describe(&self) -> Option<String> {
@@ -197,10 +212,11 @@ impl Limitations {
         for (target, limitation) in &self.0 {
             match limitation {
                 Limitation::Withheld => withheld.push(target.as_str()),
-                Limitation::Downgraded(caveat) if problems.contains(caveat) => {}
-                Limitation::Downgraded(caveat) => problems.push(*caveat),
+                Limitation::Downgraded(caveats) => problems.extend(caveats.iter().copied()),
             }
         }
+        problems.sort_unstable();
+        problems.dedup();
 
         let unchecked = format!("can't check {}", format_list(&withheld, NAMED_MAX));
         if !withheld.is_empty() {
@@ -215,10 +231,10 @@ impl Limitations {
     /// Describes why an agent can't check one target as configured, and how to fix that. The text
     /// completes the sentence "agent NAME ...".
     pub(crate) fn describe_target(&self, target: &Name) -> Option<String> {
-        Some(with_remedy(match self.0.get(target)? {
-            Limitation::Withheld => "can't check this target",
-            Limitation::Downgraded(caveat) => caveat,
-        }))
+        Some(match self.0.get(target)? {
+            Limitation::Withheld => with_remedy("can't check this target"),
+            Limitation::Downgraded(caveats) => with_remedy(&caveats.join(" and ")),
+        })
     }
 }
 
@@ -269,7 +285,7 @@ mod tests {
             word: "echo",
             is_needed_by: |target| target.name.as_str() == "echo",
             downgrade: |_| None,
-            caveat: None,
+            caveat: |_| None,
         };
         let (adapted, limitations) = adapt_without(&[&echo], &targets("trusted"));
         assert_eq!(adapted[..], targets("trusted")[..1]);
@@ -282,7 +298,7 @@ mod tests {
 
     #[test]
     fn a_downgrade_that_loses_nothing_is_not_reported() {
-        let lossless = Capability { caveat: None, ..CAPABILITIES[0] };
+        let lossless = Capability { caveat: |_| None, ..CAPABILITIES[0] };
         let (adapted, limitations) = adapt_without(&[&lossless], &targets("trusted"));
         assert_eq!(adapted, targets("required"));
         assert_eq!(limitations.describe(), None);

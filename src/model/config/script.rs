@@ -111,7 +111,7 @@ impl Exchange {
     }
 
     /// Returns the preset if it is `http` or `https`.
-    pub(super) fn http_preset(&self) -> Option<&Preset> {
+    pub(crate) fn http_preset(&self) -> Option<&Preset> {
         match &self.script {
             Some(FleetScript::Preset(preset)) if preset.is_http() => Some(preset),
             _ => None,

@@ -1,5 +1,7 @@
 //! Compares a field of a JSON document with the value that a check expects.
 
+use std::cmp::Ordering;
+
 use crate::base::json::{self, Kind, Value, quote};
 
 /// A field of a JSON response body, and the value that an HTTP check expects it to have.
@@ -12,25 +14,21 @@ pub(crate) struct JsonField {
 }
 
 impl JsonField {
-    /// Returns the field's value in `document`, or `None` if it is missing.
-    pub(crate) fn find<'a>(&self, document: Value<'a>) -> Option<Value<'a>> {
-        find(document, &self.path)
-    }
-
     /// Returns whether `found` has the expected type and value.
     pub(crate) fn accepts(&self, found: Value<'_>) -> bool {
         json::parse(self.expected.as_bytes()).is_ok_and(|expected| is_equal(expected, found))
     }
 }
 
-/// Follows a dotted path. Keys may contain dots themselves, so the longest key that exists is used.
-fn find<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
+/// Returns the field at a dotted path, or `None` if it is missing. Keys may contain dots themselves,
+/// so the longest key that exists is used.
+pub(crate) fn find_field<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
     if let Some(found) = child(value, path) {
         return Some(found);
     }
     for (dot, _) in path.rmatch_indices('.') {
         if let Some(parent) = child(value, &path[..dot]) {
-            return find(parent, &path[dot + 1..]);
+            return find_field(parent, &path[dot + 1..]);
         }
     }
     None
@@ -53,7 +51,7 @@ fn child<'a>(value: Value<'a>, key: &str) -> Option<Value<'a>> {
 }
 
 /// Compares two values. The order of keys and the notation of numbers and strings don't matter.
-fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
+pub(super) fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
     match (left.kind(), right.kind()) {
         (Kind::Number(left), Kind::Number(right)) => Decimal::parse(left) == Decimal::parse(right),
         (Kind::Array, Kind::Array) => {
@@ -76,8 +74,8 @@ fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
 
 /// A number in canonical form, so that `1`, `1.0` and `10e-1` compare equal. Unlike a float, it is
 /// exact.
-#[derive(PartialEq, Default)]
-struct Decimal {
+#[derive(PartialEq, Eq, Default)]
+pub(super) struct Decimal {
     is_negative: bool,
     /// The digits without leading and trailing zeros. Empty for zero.
     digits: String,
@@ -86,7 +84,7 @@ struct Decimal {
 }
 
 impl Decimal {
-    fn parse(number: &str) -> Decimal {
+    pub(super) fn parse(number: &str) -> Decimal {
         let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
         let all_digits = format!("{whole}{fraction}");
@@ -96,11 +94,35 @@ impl Decimal {
             return Decimal::default();
         }
         let shift = (all_digits.len() - digits.len()) as i64 - fraction.len() as i64;
+        let extreme = if exponent.starts_with('-') { i64::MIN } else { i64::MAX };
         Decimal {
             is_negative: whole.starts_with('-'),
             digits: digits.to_string(),
-            exponent: exponent.parse().unwrap_or(i64::MAX).saturating_add(shift),
+            exponent: exponent.parse().unwrap_or(extreme).saturating_add(shift),
         }
+    }
+
+    /// Returns a key that orders numbers by their absolute value.
+    fn magnitude(&self) -> impl Ord {
+        let first_digit_position = self.exponent.saturating_add(self.digits.len() as i64);
+        (!self.digits.is_empty(), first_digit_position, self.digits.as_str())
+    }
+}
+
+impl Ord for Decimal {
+    fn cmp(&self, other: &Decimal) -> Ordering {
+        match (self.is_negative, other.is_negative) {
+            (false, false) => self.magnitude().cmp(&other.magnitude()),
+            (true, true) => other.magnitude().cmp(&self.magnitude()),
+            (true, false) => Ordering::Less,
+            (false, true) => Ordering::Greater,
+        }
+    }
+}
+
+impl PartialOrd for Decimal {
+    fn partial_cmp(&self, other: &Decimal) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -156,7 +178,7 @@ mod tests {
         ] {
             let field = JsonField { path: path.to_string(), expected: expected.to_string() };
             assert_eq!(
-                field.find(document).map(|found| field.accepts(found)),
+                find_field(document, path).map(|found| field.accepts(found)),
                 outcome,
                 "{field:?}"
             );

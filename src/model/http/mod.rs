@@ -6,12 +6,14 @@
 //! agent's environment.
 
 mod json_field;
+mod json_test;
 mod secrets;
 
 use std::fmt;
 use std::str::FromStr;
 
-pub(crate) use json_field::{JsonField, compact_json};
+pub(crate) use json_field::{JsonField, compact_json, find_field};
+pub(crate) use json_test::{JsonTest, JsonTests};
 
 use crate::base::keyword::words;
 use crate::base::secret::{HeaderTemplate, Secret, SecretHeader, Template};
@@ -93,6 +95,7 @@ pub struct HttpOptions {
     pub(crate) password: Option<Template>,
     pub(crate) body_absent: Option<String>,
     pub(crate) json: Vec<JsonField>,
+    pub(crate) json_tests: Vec<JsonTests>,
     pub(crate) redirects: Redirects,
 }
 
@@ -115,13 +118,17 @@ pub struct HttpCheck {
     /// The custom headers, including the one for Basic authentication.
     pub(crate) headers: Vec<SecretHeader>,
     pub(crate) request_body: Option<Secret>,
-    /// Whether any of the headers is a credential.
+    /// Whether any part of the request is a credential.
     pub(crate) has_credentials: bool,
+    /// The text from the manager's environment that the agent couldn't otherwise know to be secret:
+    /// values in the path or the body, and those of headers such as `User-Agent`.
+    pub(crate) secrets: Vec<Secret>,
     /// The accepted statuses, or empty for [`StatusPattern::DEFAULT`].
     pub(crate) status: Vec<StatusPattern>,
     pub(crate) body: Option<String>,
     pub(crate) body_absent: Option<String>,
     pub(crate) json: Vec<JsonField>,
+    pub(crate) json_tests: Vec<JsonTests>,
     pub(crate) redirects: Redirects,
     /// The reason that the check can't run, such as a missing variable. Every probe reports it
     /// without connecting.
@@ -137,10 +144,12 @@ impl Default for HttpCheck {
             headers: Vec::new(),
             request_body: None,
             has_credentials: false,
+            secrets: Vec::new(),
             status: Vec::new(),
             body: None,
             body_absent: None,
             json: Vec::new(),
+            json_tests: Vec::new(),
             redirects: Redirects::default(),
             disabled: None,
         }
@@ -150,7 +159,18 @@ impl Default for HttpCheck {
 impl HttpCheck {
     /// Returns whether the check examines the body of the response.
     pub(crate) fn needs_body(&self) -> bool {
-        self.body.is_some() || self.body_absent.is_some() || !self.json.is_empty()
+        self.body.is_some() || self.body_absent.is_some() || self.needs_json()
+    }
+
+    pub(crate) fn needs_json(&self) -> bool {
+        !self.json.is_empty() || !self.json_tests.is_empty()
+    }
+
+    /// Returns whether the check follows any redirects. It doesn't if it expects only redirects.
+    pub(crate) fn follows_redirects(&self) -> bool {
+        let expects_redirects = self.status.contains(&StatusPattern::Class(3))
+            || (!self.status.is_empty() && self.status.iter().all(|status| status.is_redirect()));
+        self.redirects != Redirects::None && !expects_redirects
     }
 
     /// Returns whether the check succeeds only if it reaches the final page after all redirects. A

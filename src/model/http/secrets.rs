@@ -6,15 +6,21 @@ use crate::base::secret::{RequestPart, SecretHeader, is_plain_header, redactor_f
 impl HttpCheck {
     /// Returns whether a header's value is secret, so that only the target's own server may get it.
     pub(crate) fn is_secret_header(&self, header: &SecretHeader) -> bool {
-        // An agent can't tell which values came from the manager's environment, but any such value
-        // sets `has_credentials`.
-        self.has_credentials || !is_plain_header(&header.name)
+        if !is_plain_header(&header.name) || self.secrets.contains(&header.value) {
+            return true;
+        }
+        // Managers of release 0.3.0 don't send `secrets`. If nothing else explains the credentials,
+        // one of the plain headers must have come from the environment.
+        self.has_credentials
+            && self.secrets.is_empty()
+            && self.headers.iter().all(|header| is_plain_header(&header.name))
     }
 
     /// Removes this check's secrets from text that a server sent. Call it before truncating.
     pub(crate) fn redact(&self, text: &str) -> String {
         let mut parts = vec![RequestPart::Path(&self.path)];
         parts.extend(self.request_body.as_ref().map(|body| RequestPart::Body(body.expose())));
+        parts.extend(self.secrets.iter().map(|secret| RequestPart::Variable(secret.expose())));
         for header in self.headers.iter().filter(|header| self.is_secret_header(header)) {
             let value = header.value.expose();
             parts.push(RequestPart::Header { name: &header.name, value });

@@ -192,6 +192,7 @@ mod tests {
             issuer: String::new(),
             flaw: None,
             trust: None,
+            redirect: None,
         };
         let tls = Some(Box::new(Tls { version, cipher, certificate: Some(certificate) }));
         tally.add(&Sample { tls, ..sample(3_000_000, Some(FailureKind::Timeout)) });

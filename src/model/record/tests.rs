@@ -61,6 +61,7 @@ fn every_body() -> Vec<Body> {
                 issuer: "Let's Encrypt".to_string(),
                 flaw: Some(Flaw::OtherName),
                 trust: Some(Trust::SelfSigned),
+                redirect: None,
             }),
         })),
         ..sample(Some(Failure {

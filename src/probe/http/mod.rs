@@ -2,12 +2,13 @@
 //!
 //! Every connection, including those after a redirect, is opened by the TCP probe. Retries,
 //! multiple addresses, `--allow`, `--deny` and the certificate rules therefore apply to all of
-//! them. The result's phase timings and certificate come from the first connection, but its total
-//! time covers the whole redirect chain.
+//! them. The result's phase timings come from the first connection that has each phase, and its
+//! total time covers the whole redirect chain. Its certificate is the worst one in the chain.
 //!
 //! This file does the I/O. `navigation` decides which URL to request next, and `content` examines
 //! the body.
 
+mod challenge;
 mod content;
 mod cookies;
 mod navigation;
@@ -21,7 +22,7 @@ use super::{ProbeOutcome, ProbeRequest, start_sample};
 use crate::base::units::{HostPort, format_duration, format_size};
 use crate::model::http::HttpCheck;
 use crate::model::script::Script;
-use crate::model::{Failure, FailureKind, Mono, Sample, Target, micros};
+use crate::model::{Failure, FailureKind, Mono, Sample, Target, Tls, micros};
 use crate::net::http::exchange::{self, ExchangeError, RESPONSE_HEAD_BYTES_MAX};
 use crate::net::http::message::MessageError;
 use crate::sys::clock;
@@ -151,7 +152,15 @@ impl Chain<'_> {
             if response.peek_length().is_some_and(|length| length > DRAIN_BYTES_MAX as u64) {
                 open.drain_limit = 0;
             }
-            return Next::Finish(self.navigation.evaluate_status(status));
+            let mut verdict = self.navigation.evaluate_status(status);
+            if let (401, Err(failure)) = (status, &mut verdict) {
+                // The status has decided, so incomplete headers only cost the advice.
+                let _ = response.read_headers();
+                if let Some(advice) = challenge::advice(&response.headers) {
+                    failure.text += &format!("; {advice}");
+                }
+            }
+            return Next::Finish(verdict);
         }
 
         match response.read_headers() {
@@ -194,11 +203,21 @@ impl Chain<'_> {
         let hop = self.hop_target(self.deadline.since(now));
         let (sample, connection) = tcp::probe_once(resolver, reach, &hop, retries, now)?;
         result.sample.us += sample.us;
+        result.sample.phases.tls = result.sample.phases.tls.or(sample.phases.tls);
         result.connection = connection;
-        if let Some(open) = &mut result.connection {
-            // Keep the first connection's certificate, because callers expect the target's own, not
-            // that of a server it redirected to.
-            open.connection.certificate = certificate;
+        match sample.tls.filter(|tls| is_worse(tls, result.sample.tls.as_deref())) {
+            Some(mut tls) => {
+                if let Some(certificate) = &mut tls.certificate {
+                    certificate.redirect = Some(self.navigation.describe_server());
+                }
+                result.sample.tls = Some(tls);
+            }
+            None => {
+                if let Some(open) = &mut result.connection {
+                    // Callers expect the connection to hold the certificate that the sample describes.
+                    open.connection.certificate = certificate;
+                }
+            }
         }
 
         let Some(mut failure) = sample.failure else {
@@ -294,6 +313,17 @@ impl Chain<'_> {
             MessageError::Malformed(what) => (FailureKind::Mismatch, format!("invalid {what}")),
         };
         Failure { why, text }
+    }
+}
+
+/// Returns whether the certificate of a later connection needs attention more urgently than the
+/// worst one so far.
+fn is_worse(later: &Tls, earlier: Option<&Tls>) -> bool {
+    let now = clock::wall();
+    match (&later.certificate, earlier.and_then(|tls| tls.certificate.as_ref())) {
+        (Some(later), Some(earlier)) => later.is_worse_than(earlier, now),
+        (Some(_), None) => true,
+        (None, _) => earlier.is_none(),
     }
 }
 

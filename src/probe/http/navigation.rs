@@ -7,8 +7,9 @@
 
 use super::cookies::CookieJar;
 
+use crate::base::secret::SecretHeader;
 use crate::base::text::truncate;
-use crate::base::units::{Host, HostPort, HttpUrl, JoinError};
+use crate::base::units::{Host, HostPort, HttpUrl, JoinError, percent_decode_leniently};
 use crate::model::http::{HttpCheck, Redirects, StatusPattern};
 use crate::model::script::{StartTls, Step};
 use crate::model::{Failure, FailureKind, Target, Wall};
@@ -163,9 +164,24 @@ impl<'a> Navigation<'a> {
         Some(Step::Tls(tls))
     }
 
-    /// Returns whether the check's custom headers, which may contain secrets, may be sent to the
-    /// current URL. The host must be the original one. Plain HTTP is allowed only if the original
-    /// URL also used it, on the same port.
+    /// Returns whether one of the check's custom headers belongs in the current request.
+    fn may_send(&self, header: &SecretHeader) -> bool {
+        let is_permitted = !self.check.is_secret_header(header) || self.may_send_secrets();
+        match header.name.to_ascii_lowercase().as_str() {
+            "host" => is_permitted && self.url().address == self.start.address,
+            "content-type" => !self.is_rewritten && (is_permitted || self.has_body()),
+            _ => is_permitted,
+        }
+    }
+
+    /// Returns whether the current request has a body that isn't empty.
+    fn has_body(&self) -> bool {
+        let body = self.check.request_body.as_ref();
+        !self.is_rewritten && body.is_some_and(|body| !body.expose().is_empty())
+    }
+
+    /// Returns whether secret headers may be sent to the current URL. The host must be the original
+    /// one. Plain HTTP is allowed only if the original URL also used it, on the same port.
     fn may_send_secrets(&self) -> bool {
         let Some(url) = &self.redirected else { return true };
         let is_own_host = self.own_names().iter().any(|name| is_same_host(name, &url.address.host));
@@ -179,16 +195,11 @@ impl<'a> Navigation<'a> {
         let url = self.url();
         let mut headers = Vec::with_capacity(self.check.headers.len() + DEFAULT_HEADERS.len());
         let mut cookies = self.cookies.pairs_for(url);
-        let custom = if self.may_send_secrets() { &self.check.headers[..] } else { &[] };
-        for header in custom {
-            let name = header.name.as_str();
-            let is_outdated = (name.eq_ignore_ascii_case("host")
-                && url.address != self.start.address)
-                || (name.eq_ignore_ascii_case("content-type") && self.is_rewritten);
-            if name.eq_ignore_ascii_case("cookie") {
+        for header in self.check.headers.iter().filter(|header| self.may_send(header)) {
+            if header.name.eq_ignore_ascii_case("cookie") {
                 cookies.insert(0, header.value.expose().as_bytes().to_vec());
-            } else if !is_outdated {
-                headers.push((name, header.value.expose()));
+            } else {
+                headers.push((header.name.as_str(), header.value.expose()));
             }
         }
         for (name, value) in DEFAULT_HEADERS {
@@ -233,13 +244,8 @@ impl<'a> Navigation<'a> {
     /// The check doesn't follow a redirect if its settings list `status` as expected, or list only
     /// redirect statuses. In both cases, the redirect itself is the response to be tested.
     pub(super) fn may_follow(&self, status: u16) -> bool {
-        let listed = &self.check.status;
-        let expects_redirect = !listed.is_empty()
-            && (self.accepts(status) || listed.iter().all(|pattern| pattern.is_redirect()));
-        status / 100 == 3
-            && status != 304
-            && self.check.redirects != Redirects::None
-            && !expects_redirect
+        let is_expected = !self.check.status.is_empty() && self.accepts(status);
+        status / 100 == 3 && status != 304 && self.check.follows_redirects() && !is_expected
     }
 
     /// Handles a redirect to `location`, and stores the cookies that the response sets. Makes
@@ -268,18 +274,29 @@ impl<'a> Navigation<'a> {
                 return Next::Finish(Err(mismatch(text)));
             }
         };
-        let is_own_site = self.own_names().iter().any(|name| is_same_site(name, &url.address.host));
-        if !is_own_site && self.check.redirects != Redirects::Any {
-            let destination = format!(" to {}", self.describe_url(&url));
-            return Next::Finish(self.refuse(status, &destination, Obstacle::OtherHost));
-        }
-
         // Change the method to GET in the same cases as browsers and curl (RFC 9110, section 15.4).
         self.is_rewritten |= match self.method() {
             "GET" | "HEAD" => false,
             "POST" => matches!(status, 301..=303),
             _ => status == 303,
         };
+
+        let is_own_site = self.own_names().iter().any(|name| is_same_site(name, &url.address.host));
+        let is_downgrade = from.is_secure && !url.is_secure;
+        if self.has_body() && (!is_own_site || is_downgrade) {
+            let text = format!(
+                "{}: the redirect to {} was not followed, because it would send the request body {}",
+                describe_status(status),
+                self.describe_url(&url),
+                if is_own_site { "without TLS" } else { "to another host" }
+            );
+            return Next::Finish(Err(Failure { why: FailureKind::Unsupported, text }));
+        }
+        if !is_own_site && self.check.redirects != Redirects::Any {
+            let destination = format!(" to {}", self.describe_url(&url));
+            return Next::Finish(self.refuse(status, &destination, Obstacle::OtherHost));
+        }
+
         self.redirected = Some(url);
         let problem = if self.history.contains(&self.sent_request()) {
             "redirect loop".to_string()
@@ -325,14 +342,13 @@ impl<'a> Navigation<'a> {
     }
 
     /// Returns the result of a check that examines only the status of the final response, and not
-    /// its body. Unless the check is strict, a 401 or 403 after a redirect is assumed to be a login
-    /// page, and passes with a note.
+    /// its body. Unless the check is strict, a login after a redirect passes with a note.
     pub(super) fn evaluate_status(&self, status: u16) -> Verdict {
         if self.accepts(status) {
             return Ok(None);
         }
         let mut failure = self.explain(mismatch(describe_status(status)));
-        if matches!(status, 401 | 403) && self.redirected.is_some() && !self.check.is_strict() {
+        if self.is_login(status) && !self.check.is_strict() {
             return Ok(Some(format!("{}, which is taken for a login", failure.text)));
         }
         if !self.check.status.is_empty() {
@@ -340,6 +356,13 @@ impl<'a> Navigation<'a> {
             failure.text += &format!(", expected {}", expected.join(" or "));
         }
         Err(failure)
+    }
+
+    /// Returns whether a redirect has led to a login. A 403 counts only on another page, because a
+    /// site that refuses everybody also redirects to HTTPS, or adds a final slash.
+    fn is_login(&self, status: u16) -> bool {
+        let Some(url) = &self.redirected else { return false };
+        status == 401 || (status == 403 && page(url) != page(&self.start))
     }
 
     /// Like [`Navigation::explain`], but for a failed check of the response body. If the response
@@ -361,6 +384,11 @@ impl<'a> Navigation<'a> {
             failure.text += &format!(" after {redirects} to {}", self.describe_url(url));
         }
         failure
+    }
+
+    /// Formats the host and port of the current URL for a message.
+    pub(super) fn describe_server(&self) -> String {
+        truncate(&self.check.redact(&self.url().authority()), SHOWN_URL_BYTES_MAX).to_string()
     }
 
     /// Formats a URL for a message. The origin is omitted if it is the target's own, and parameters
@@ -386,6 +414,12 @@ fn describe_status(status: u16) -> String {
 
 fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
     format!("the redirect{destination} was not followed, because {}", obstacle.description())
+}
+
+/// Returns the path of a URL in a form that is the same for all spellings of one page.
+fn page(url: &HttpUrl) -> String {
+    let path = url.path().split(';').next().unwrap_or_default().trim_end_matches('/');
+    percent_decode_leniently(path).unwrap_or_else(|| path.to_string())
 }
 
 /// Returns the host in the value of a `Host` header.
@@ -448,6 +482,80 @@ mod tests {
             for header in ["Authorization: Basic bWU6\r\n", "X-Key: k\r\n", "Cookie: c=1\r\n"] {
                 assert_eq!(request.contains(header), has_secrets, "{location}: {request}");
             }
+        }
+    }
+
+    #[test]
+    fn headers_that_are_not_secret_go_to_every_hop() {
+        let plain = r#""User-Agent": "watch", "Accept-Language": "de", "Host": "shop.example""#;
+        for (more, location) in [
+            (r#"}, "path": "/""#, "https://www.shop.example/"),
+            (r#"}, "user": "me""#, "https://www.shop.example/"),
+            (r#", "X-Id": "hunter2"}"#, "http://other.example/"),
+            (r#", "Cache-Control": "${TOKEN}"}"#, "http://other.example/"),
+            (r#", "Cache-Control": "${TOKEN}"}, "user": "me""#, "http://other.example/"),
+        ] {
+            let options = format!(r#""redirects": "any", "headers": {{{plain}{more}"#);
+            let target = target("shop.example:80", "", &options);
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            assert_eq!(redirect(&mut navigation, 301, location), Next::Follow);
+            let request = request_text(&navigation);
+            assert!(
+                request.contains("Agent: watch\r") && request.contains("Language: de\r"),
+                "{request}"
+            );
+            for dropped in ["hunter2", "Authorization", "Host: shop"] {
+                assert!(!request.contains(dropped), "{request}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_body_stays_on_its_site_and_encrypted() {
+        let options = r#""redirects": "any", "request_body": "data", "headers": {"Content-Type": "${TOKEN}"}"#;
+        for (locations, refusal) in [
+            (&["//www.shop.example/", "https://shop.example:8443/"][..], None),
+            (&["https://shop.example/", "http://shop.example/a"], Some("without TLS")),
+            (&["https://api.shop.example/"], Some("to another host")),
+        ] {
+            let target = target("shop.example:80", "", options);
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            let mut found = None;
+            for location in locations {
+                match redirect(&mut navigation, 307, location) {
+                    Next::Finish(verdict) => found = verdict.err(),
+                    Next::Follow => {
+                        let request = request_text(&navigation);
+                        assert!(request.ends_with("data") && request.contains("Type: hunter2"));
+                    }
+                }
+            }
+            assert_eq!(found.is_some(), refusal.is_some(), "{locations:?}");
+            if let Some((failure, refusal)) = found.zip(refusal) {
+                assert!(failure.why == FailureKind::Unsupported && failure.text.ends_with(refusal));
+            }
+        }
+
+        let target = target("shop.example:443", r#""tls": true,"#, options);
+        let mut navigation = Navigation::new(&target, check_of(&target));
+        assert_eq!(redirect(&mut navigation, 302, "http://other.example/"), Next::Follow);
+        assert!(!request_text(&navigation).contains("data"));
+    }
+
+    #[test]
+    fn forbidden_is_a_login_only_on_another_page() {
+        for (path, location, is_another_page) in [
+            ("/", "https://www.shop.example", false),
+            ("/blog?a=1", "/blog/?b=2", false),
+            ("/blog/", "/%62log;jsessionid=1", false),
+            ("/blog", "/blog/login", true),
+            ("/", "/login?next=/", true),
+        ] {
+            let target = target("shop.example:80", "", &format!(r#""path": "{path}""#));
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            assert_eq!(redirect(&mut navigation, 301, location), Next::Follow);
+            assert_eq!(navigation.evaluate_status(403).is_ok(), is_another_page, "{location}");
+            assert!(navigation.evaluate_status(401).is_ok(), "{location}");
         }
     }
 

@@ -52,6 +52,7 @@ fn site(mut stream: TcpStream) {
         "/gate" if request.header("cookie") == Some("seen=1") => "HTTP/1.0 200\n\nhello".into(),
         "/gate" => moved("/gate\r\nSet-Cookie: seen=1"),
         "/echo" => moved(&format!("/500/{}", request.header("x-key").unwrap())),
+        "/camera" => "HTTP/1.1 401 No\r\nWWW-Authenticate: Digest realm=\"a\"\r\n\r\n".to_string(),
         "/ssh" => "SSH-2.0-x\r\n".to_string(),
         "/nothing" => String::new(),
         "/cut" => "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhel".to_string(),
@@ -102,6 +103,19 @@ fn each_response_has_its_verdict_and_reason() {
         ("/204", "", "up"),
         ("/302", "", "up"),
         ("/401", "", "mismatch: 401 Unauthorized"),
+        (
+            "/camera",
+            r#", "user": "me""#,
+            "mismatch: 401 Unauthorized; Digest authentication is not supported, but \"status\": 401 \
+             checks that the device is alive",
+        ),
+        ("/camera", r#", "status": 401"#, "up"),
+        (
+            "/go;to=/500/${env:TOKEN}",
+            "",
+            "mismatch: 500 Internal Server Error after a redirect to /500/***",
+        ),
+        ("/${env:UNSET}", "", "local: disabled: the environment variable UNSET is not set"),
         ("/404", r#", "status": ["2xx", 401]"#, "mismatch: 404 Not Found, expected 2xx or 401"),
         ("/500", hello, "mismatch: 500 Internal Server Error"),
         ("/go;to=/200", hello, "up"),
@@ -199,7 +213,7 @@ fn a_large_body_is_not_downloaded() {
 }
 
 #[test]
-fn a_redirect_to_tls_records_no_certificate_but_is_checked() {
+fn a_redirect_to_tls_is_checked_and_records_the_handshake() {
     let requests = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&requests);
     let secure_port = serve(move |stream| {
@@ -209,7 +223,7 @@ fn a_redirect_to_tls_records_no_certificate_but_is_checked() {
     });
     let options = format!(r#""path": "/go;to=https://site.test:{secure_port}/a", "user": "me""#);
     let outcome = probe(&target(&format!("site.test:{}", serve(site)), "", &options));
-    assert_eq!(outcome.sample.tls, None);
+    assert!(outcome.sample.tls.is_some() && outcome.sample.phases.tls.is_some());
     assert!(describe(outcome).starts_with("mismatch: 503 Service Unavailable after a redirect"));
     let request = String::from_utf8(requests.lock().unwrap().clone()).unwrap();
     assert!(request.starts_with("GET /a ") && request.contains("Authorization"), "{request}");
@@ -235,7 +249,10 @@ fn unsupported_tls_is_unknown_unless_a_plain_check_was_redirected_to_it() {
 
     let address = format!("site.test:{}", serve(site));
     let path = format!(r#""path": "/go;to=https://site.test:{old_port}/""#);
-    let plain = describe(probe(&target(&address, "", &path)));
+    let outcome = probe(&target(&address, "", &path));
+    let certificate = outcome.sample.tls.clone().unwrap().certificate.unwrap();
+    assert_eq!(certificate.redirect, Some(format!("site.test:{old_port}")));
+    let plain = describe(outcome);
     assert!(plain.starts_with("up: ") && plain.ends_with("that server's TLS"), "{plain}");
     assert!(probe(&target(&address, "", &(path + r#", "status": 200"#))).sample.is_unknown());
 }

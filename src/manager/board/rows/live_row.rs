@@ -18,7 +18,9 @@ use crate::manager::evaluate::timeline::Timeline;
 use crate::model::heartbeat;
 use crate::model::maintenance::Span;
 use crate::model::stats::CompactLatency;
-use crate::model::{Certificate, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis};
+use crate::model::{
+    Certificate, CheckKind, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis,
+};
 
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
 /// agent that was disconnected overnight.
@@ -125,7 +127,9 @@ impl LiveRow {
             // new one.
             timeline.interval = timeline.interval.max(watched.target.interval);
         }
-        let certificate = if watched.target.script.has_tls() { self.certificate } else { None };
+        let may_use_tls =
+            watched.target.script.has_tls() || matches!(watched.target.kind, CheckKind::Http(_));
+        let certificate = self.certificate.filter(|_| may_use_tls);
         LiveRow { target: watched.target, certificate, ..self }
     }
 
@@ -194,6 +198,10 @@ impl LiveRow {
         }
         if let Some(tls) = sample.tls.as_ref().filter(|tls| tls.certificate != self.certificate) {
             self.certificate.clone_from(&tls.certificate);
+            self.mark_changed();
+        }
+        let has_no_certificate = sample.succeeded_without_tls() && !self.target.script.has_tls();
+        if has_no_certificate && self.certificate.take().is_some() {
             self.mark_changed();
         }
         if self.present.is_none() {

@@ -104,12 +104,19 @@ pub(in crate::manager::board) fn describe_partial_outage(rows: &Rows, target: Ta
 
 /// Compares the certificates that the agents see for `target`, and returns the agent-target
 /// pairs whose certificate differs from the first agent's. Only agents that can connect to the
-/// target and have seen a certificate are considered.
+/// target and have seen a certificate are considered. Agents may report the certificates of
+/// different servers in a chain of redirects, and those aren't compared.
 fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
     let rows = rows.agreeing(target, Condition::Fine).into_iter();
     let mut rows = rows.filter(|row| row.certificate.is_some());
-    let first = rows.next().and_then(certificate_identity);
-    rows.filter(|row| certificate_identity(row) != first).collect()
+    let Some(first) = rows.next() else { return Vec::new() };
+    rows.filter(|row| redirect(row) == redirect(first))
+        .filter(|row| certificate_identity(row) != certificate_identity(first))
+        .collect()
+}
+
+fn redirect(row: &LiveRow) -> Option<&str> {
+    row.certificate.as_ref()?.redirect.as_deref()
 }
 
 /// Returns whether a target may still be down as seen by one agent, which has no current result for

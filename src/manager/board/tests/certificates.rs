@@ -15,6 +15,7 @@ fn shows(play: &mut Play, second: u64, until: u64, flaw: Option<Flaw>) -> Vec<St
         issuer: "CA".to_string(),
         flaw,
         trust: None,
+        redirect: None,
     });
     let tls = Tls { version: "TLS 1.3".to_string(), cipher: "X".to_string(), certificate };
     play.seq += 1;

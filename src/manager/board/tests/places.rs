@@ -87,7 +87,7 @@ fn a_target_that_is_down_is_not_partly_up() {
     assert_eq!(look.fact(&Subject::Locations(name("web"))), None);
 }
 
-/// A result of an agent that sees a certificate of this issuer.
+/// A result of an agent that sees a certificate of this issuer. That of `www` is behind a redirect.
 fn shows(play: &mut Play, minute: u64, agent: &str, issuer: &str) {
     let certificate = Certificate {
         until: at(99 * 86_400),
@@ -95,6 +95,7 @@ fn shows(play: &mut Play, minute: u64, agent: &str, issuer: &str) {
         issuer: issuer.to_string(),
         flaw: None,
         trust: None,
+        redirect: (issuer == "www").then(|| "www.web".to_string()),
     };
     let (version, cipher) = ("TLS 1.3".to_string(), "X".to_string());
     play.seq += 1;
@@ -104,6 +105,17 @@ fn shows(play: &mut Play, minute: u64, agent: &str, issuer: &str) {
     }
     play.board.record(&name(agent), E, &record, |at| at, at(minute * MINUTE));
     play.settle(minute * MINUTE);
+}
+
+#[test]
+fn certificates_of_different_servers_in_a_redirect_chain_are_not_compared() {
+    let mut play = three();
+    for minute in 1..30 {
+        for (agent, issuer) in [("a", "own"), ("b", "www"), ("c", "own")] {
+            shows(&mut play, minute, agent, issuer);
+        }
+        assert_eq!(play.announced(), [""; 0], "{minute}");
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use super::Menu;
 use crate::base::error::{Error, Result};
-use crate::base::secret::{Credentials, Secret, Template, split_user_info};
+use crate::base::secret::{Credentials, Secret, Template, split_login, split_user_info};
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::alert::{AlertRule, DeliveryMethod, MailSettings, Mailbox};
@@ -89,7 +89,7 @@ impl NewMailReceiver {
 
 fn remove_password(url: &str) -> String {
     let Some(parts) = split_user_info(url) else { return url.to_string() };
-    let user = parts.user_info.split(':').next().unwrap_or_default();
+    let user = split_login(parts.user_info).map_or(parts.user_info, |(user, _)| user);
     format!("{}{user}@{}", parts.before, parts.after)
 }
 

@@ -81,6 +81,7 @@ fn sample(target: &Target, at: Wall, us: u64, ok: bool) -> Sample {
                 issuer: String::new(),
                 flaw: None,
                 trust: None,
+                redirect: None,
             });
             Box::new(Tls { version: String::new(), cipher: String::new(), certificate })
         }),

@@ -66,6 +66,7 @@ fn page_of(
                     issuer: String::new(),
                     flaw: None,
                     trust: None,
+                    redirect: None,
                 });
                 let (version, cipher) = (String::new(), String::new());
                 sample.tls = Some(Box::new(Tls { version, cipher, certificate }));

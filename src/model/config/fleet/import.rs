@@ -690,7 +690,7 @@ fn choose_port_cell<'c, 'a>(
 /// explains what is wrong with that address.
 fn parse_error(line: &str) -> String {
     let last_word = line.split_whitespace().next_back().unwrap_or_default();
-    if last_word.contains(':') {
+    if last_word.contains(':') || last_word.contains("${") {
         if let Err(error) = parse_address(last_word) {
             return error;
         }

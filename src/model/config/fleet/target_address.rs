@@ -1,9 +1,11 @@
 //! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
 //! also determine the kind of check and the script.
 
-use crate::base::secret::split_user_info;
+use crate::base::secret::{split_login, split_user_info};
 use crate::base::text::{closest_match, truncate};
-use crate::base::units::{HostPort, encode_non_ascii, host_to_ascii, percent_encode};
+use crate::base::units::{
+    HostPort, encode_non_ascii, host_to_ascii, percent_encode, refuse_variable_in_host,
+};
 use crate::model::config::http::{check_path, set_login};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
 use crate::model::script::preset::{NAMES, Preset};
@@ -152,6 +154,7 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
             Err(format!("expected one port, not {} and {port}", address.endpoint.port))
         }
         Err(_) if host.contains("://") => Err(format!("expected the port {port} inside the URL")),
+        Err(_) if host.contains("${") => parse_address(host),
         Err(_) => Ok((
             HostPort { host: (&*host_to_ascii(host)).into(), port }.into(),
             Exchange::default(),
@@ -171,6 +174,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     if is_password_cut {
         return Err(UNENCODED_PASSWORD.to_string());
     }
+    refuse_variable_in_host(host)?;
     let path = path.split('#').next().unwrap_or_default();
     let defaults = scheme_defaults(scheme);
 
@@ -229,7 +233,7 @@ pub(super) fn protect_passwords(text: &str) -> String {
 fn protect_password(word: &str) -> Option<String> {
     const SEPARATORS: [char; 3] = [',', ';', '|'];
     let url = split_user_info(word)?;
-    let (user, password) = url.user_info.split_once(':')?;
+    let (user, password) = split_login(url.user_info)?;
     // In a CSV line such as `https://host:8443,admin@example.org`, the text before the `@` looks
     // like `user:password`. Don't treat it as a password if it starts with a port number.
     let is_port = password.split(SEPARATORS).next()?.trim_matches('"').parse::<u16>().is_ok();

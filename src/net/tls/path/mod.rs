@@ -104,7 +104,7 @@ impl<'a> Chain<'a> {
             None
         };
         let issuer = truncate(&self.leaf().issuer_text(), ISSUER_LEN_MAX).to_string();
-        Certificate { until, from: Some(from), issuer, flaw, trust: Some(trust) }
+        Certificate { until, from: Some(from), issuer, flaw, trust: Some(trust), redirect: None }
     }
 }
 

@@ -24,11 +24,21 @@ const LATIN1_NAMES: [&str; 10] = [
 /// The characters that Windows-1252 has for the bytes from 0x80 to 0x9f.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
+/// The starts of the names of character sets that encode ASCII text as ASCII does, without `-` and
+/// `_`. They cover the legacy encodings of the WHATWG Encoding standard, and the DOS code pages.
+const ASCII_COMPATIBLE_PREFIXES: &str = "iso8859 isoir iso2022 latin windows xcp cp125 win125 cp437 \
+    cp85 cp86 cp874 cp932 cp936 cp949 cp950 ibm437 ibm85 ibm86 ms9 dos koi mac xmac tis620 \
+    viscii gb xgb big5 euc xeuc shiftjis sjis xsjis mskanji ksc5601 utf8 ansix3";
+/// The starts of the names of the Unicode encodings that don't preserve ASCII.
+const WIDE_PREFIXES: &str = "utf16 utf32 ucs2 ucs4";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Charset {
     Utf8,
     Latin1,
-    /// An unsupported character set. Holds its name.
+    /// A character set of which only the ASCII part is understood. Holds its name.
+    AsciiCompatible(String),
+    /// A character set that encodes even ASCII differently, or is unknown. Holds its name.
     Other(String),
 }
 
@@ -38,15 +48,33 @@ impl Charset {
         Charset::named_after(text, "charset=")
     }
 
-    /// Returns the character set that the start of a document declares.
-    pub(super) fn from_document(start: &[u8]) -> Option<Charset> {
+    pub(super) fn from_byte_order_mark(start: &[u8]) -> Option<Charset> {
         match start {
             [0xef, 0xbb, 0xbf, ..] => Some(Charset::Utf8),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Charset::Other("utf-16".to_string())),
-            _ if start.trim_ascii_start().starts_with(b"<") => {
-                Charset::from_parameter(start).or_else(|| Charset::named_after(start, " encoding="))
-            }
             _ => None,
+        }
+    }
+
+    /// Returns the character set that the start of an HTML or XML document declares.
+    pub(super) fn from_document(start: &[u8]) -> Option<Charset> {
+        if !start.trim_ascii_start().starts_with(b"<") {
+            return None;
+        }
+        match Charset::from_parameter(start)
+            .or_else(|| Charset::named_after(start, " encoding="))?
+        {
+            // Whatever the declaration claims, it was written in ASCII.
+            Charset::Other(name) => Some(Charset::AsciiCompatible(name)),
+            charset => Some(charset),
+        }
+    }
+
+    /// Returns the character set that a value of `Content-Encoding` names, if it is a known one.
+    pub(super) fn from_coding(coding: &[u8]) -> Option<Charset> {
+        match Charset::named_after(coding, "")? {
+            Charset::Other(name) if !has_prefix(&name, WIDE_PREFIXES) => None,
+            charset => Some(charset),
         }
     }
 
@@ -55,13 +83,40 @@ impl Charset {
         let rest = text.split_once(key)?.1.trim_start_matches([' ', '"', '\'']);
         let name =
             rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_').next()?;
+        let name = truncate(name, NAME_BYTES_MAX);
         match name {
             "" => None,
             _ if UTF8_NAMES.contains(&name) => Some(Charset::Utf8),
             _ if LATIN1_NAMES.contains(&name) => Some(Charset::Latin1),
-            _ => Some(Charset::Other(truncate(name, NAME_BYTES_MAX).to_string())),
+            _ if has_prefix(name, ASCII_COMPATIBLE_PREFIXES) => {
+                Some(Charset::AsciiCompatible(name.to_string()))
+            }
+            _ => Some(Charset::Other(name.to_string())),
         }
     }
+
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Charset::Utf8 => UTF8_NAMES[0],
+            Charset::Latin1 => LATIN1_NAMES[0],
+            Charset::AsciiCompatible(name) | Charset::Other(name) => name,
+        }
+    }
+
+    /// Returns whether all characters of this set are understood.
+    pub(super) fn is_decoded(&self) -> bool {
+        matches!(self, Charset::Utf8 | Charset::Latin1)
+    }
+
+    /// Returns whether a search is certain to find `text` in a body that contains it.
+    pub(super) fn can_search(&self, text: &str) -> bool {
+        self.is_decoded() || (matches!(self, Charset::AsciiCompatible(_)) && text.is_ascii())
+    }
+}
+
+fn has_prefix(name: &str, prefixes: &str) -> bool {
+    let name = name.replace(['-', '_'], "");
+    prefixes.split(' ').any(|prefix| name.starts_with(prefix))
 }
 
 /// Encodes text as Latin-1, or returns `None` if it contains characters outside that set.

@@ -1,26 +1,26 @@
-//! Tests an HTTP response body against the check's `body`, `body_absent` and `json` settings.
+//! Tests an HTTP response body against the check's `body`, `body_absent` and JSON settings.
 //!
 //! Text is searched as the body arrives, and reading stops as soon as the outcome is certain. Only
-//! JSON is kept in memory. If a body is compressed, too large or in an unknown character set, the
-//! result is unknown rather than down.
+//! JSON is kept in memory. If a body is compressed or too large, or its character set could hide
+//! the text, the result is unknown rather than down.
 
 mod charset;
+mod json_body;
 mod search;
 
 use std::io::BufRead;
 
-use crate::base::json::{self, Kind, Value, brief_text};
+use crate::base::json::brief_text;
 use crate::base::units::{format_size, pluralize};
-use crate::model::http::{HttpCheck, compact_json};
+use crate::model::http::HttpCheck;
 use crate::model::{Failure, FailureKind};
 use crate::net::http::exchange::Response;
 use crate::net::http::message::{Framing, Headers, MessageError};
-use charset::{Charset, DECLARATION_BYTES_MAX, decode_latin1, encode_latin1};
+use charset::{Charset, DECLARATION_BYTES_MAX, encode_latin1};
 use search::StreamSearch;
 
 const SEARCHED_BYTES_MAX: usize = 16 << 20;
 const JSON_BYTES_MAX: usize = 1 << 20;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 #[derive(Debug)]
 pub(super) enum ContentError {
@@ -42,6 +42,10 @@ fn down(text: String) -> ContentError {
 fn unknown(problem: &str) -> ContentError {
     let text = format!("can't check the body: {problem}");
     ContentError::Unmet(Failure { why: FailureKind::Unsupported, text })
+}
+
+fn unreadable(check: &HttpCheck, charset: &Charset) -> ContentError {
+    unknown(&format!("its character set is {}", check.redact(charset.name())))
 }
 
 fn too_large(limit: usize) -> ContentError {
@@ -74,6 +78,11 @@ impl<'a> TextSearch<'a> {
     fn is_found(&self) -> bool {
         self.encodings.iter().any(StreamSearch::is_found)
     }
+
+    /// Returns the body's character set if the search could have missed the text in it.
+    fn doubt<'c>(&self, charset: Option<&'c Charset>) -> Option<&'c Charset> {
+        charset.filter(|charset| !self.is_found() && !charset.can_search(self.text))
+    }
 }
 
 /// Tests the response's body against `check`, reading only as much as is needed. The headers must
@@ -82,7 +91,7 @@ pub(super) fn examine<S: BufRead>(
     check: &HttpCheck,
     response: &mut Response<S>,
 ) -> Result<(), ContentError> {
-    let has_json = !check.json.is_empty();
+    let has_json = check.needs_json();
     let limit = if has_json { JSON_BYTES_MAX } else { SEARCHED_BYTES_MAX };
     require_uncompressed(check, &response.headers)?;
     if has_json && matches!(response.headers.framing()?, Framing::Length(len) if len > limit as u64)
@@ -122,76 +131,42 @@ pub(super) fn examine<S: BufRead>(
     }
 
     let start = &buffered[..buffered.len().min(DECLARATION_BYTES_MAX)];
-    let charset = declared.or_else(|| Charset::from_document(start));
-    let outcome = match required {
-        Some(search) if !search.is_found() => {
+    let charset = Charset::from_byte_order_mark(start)
+        .or(declared)
+        .or_else(|| Charset::from_document(start))
+        .or_else(|| response.headers.list("content-encoding").find_map(Charset::from_coding));
+    let charset = charset.as_ref();
+
+    // A certain failure takes precedence over any doubt.
+    if let Some(search) = &required {
+        if !search.is_found() && search.doubt(charset).is_none() {
             let text = brief_text(search.text, "\"");
-            Err(down(format!("body: {text} not found in {}", pluralize(len, "byte"))))
+            return Err(down(format!("body: {text} not found in {}", pluralize(len, "byte"))));
         }
-        _ if has_json => examine_json(check, &buffered, charset.as_ref()),
-        _ => Ok(()),
-    };
-    match charset {
-        // With an unsupported character set, the search may miss text that is present but encoded
-        // differently. Report the result as unknown if a missed match could have changed it: either
-        // the check failed, or it requires some text to be absent.
-        Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
-            Err(unknown(&format!("its character set is {}", check.redact(&name))))
-        }
-        _ => outcome,
+    }
+    if has_json {
+        json_body::examine(check, &buffered, charset)?;
+    }
+    match required.iter().chain(&forbidden).find_map(|search| search.doubt(charset)) {
+        Some(charset) => Err(unreadable(check, charset)),
+        None => Ok(()),
     }
 }
 
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {
+    // Some servers confuse `Content-Encoding` with the character set, or with the transfer encoding
+    // of e-mail. Browsers ignore such values.
+    const UNCOMPRESSED: [&str; 7] =
+        ["identity", "chunked", "none", "binary", "7bit", "8bit", "text"];
+
     for coding in headers.list("content-encoding").chain(headers.list("transfer-encoding")) {
-        let coding = String::from_utf8_lossy(coding);
-        // Some servers wrongly put a character set such as `utf-8` in `Content-Encoding`. Ignore
-        // it, as browsers do.
-        let harmless = ["identity", "chunked", "none", "utf-8"];
-        if !harmless.iter().any(|name| coding.eq_ignore_ascii_case(name)) {
-            let coding = brief_text(&check.redact(&coding), "");
+        let is_plain = UNCOMPRESSED.iter().any(|name| coding.eq_ignore_ascii_case(name.as_bytes()));
+        if !is_plain && Charset::from_coding(coding).is_none() {
+            let coding = brief_text(&check.redact(&String::from_utf8_lossy(coding)), "");
             return Err(unknown(&format!("it is compressed with {coding}")));
         }
     }
     Ok(())
-}
-
-/// Parses `body` as JSON and tests it against the check's `json` settings. The error describes the
-/// first field that doesn't match.
-fn examine_json(
-    check: &HttpCheck,
-    body: &[u8],
-    charset: Option<&Charset>,
-) -> Result<(), ContentError> {
-    let mut text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
-    let decoded;
-    if charset == Some(&Charset::Latin1) && std::str::from_utf8(text).is_err() {
-        decoded = decode_latin1(text);
-        text = decoded.as_bytes();
-    }
-    let document = match json::parse(text) {
-        Ok(document) => document,
-        Err(error) if error.is_too_deep() => return Err(unknown(&format!("its JSON is {error}"))),
-        Err(_) => return Err(down("json: the body is not JSON".to_string())),
-    };
-
-    for field in &check.json {
-        let actual = match field.find(document) {
-            Some(value) if field.accepts(value) => continue,
-            Some(value) => describe_value(check, value),
-            None => "missing".to_string(),
-        };
-        return Err(down(format!("json: {} is {actual}, expected {}", field.path, field.expected)));
-    }
-    Ok(())
-}
-
-fn describe_value(check: &HttpCheck, value: Value<'_>) -> String {
-    match value.kind() {
-        Kind::String(text) => brief_text(&check.redact(&text), "\""),
-        Kind::Array | Kind::Object => value.brief(),
-        _ => brief_text(&check.redact(&compact_json(value)), ""),
-    }
 }
 
 #[cfg(test)]

@@ -64,6 +64,67 @@ fn text_is_searched_in_the_character_set_of_the_page() {
 }
 
 #[test]
+fn ascii_is_decided_in_every_character_set_that_preserves_it() {
+    let page = b"<p>\xce\xf8\xe8\xe1\xea\xe0 error</p>";
+    let data = b"{\"name\": \"\xce\xf8\", \"ok\": true}";
+    for (options, body, expected) in [
+        (r#""body": "basket""#, &page[..], "mismatch"),
+        (r#""body_absent": "basket""#, page, "up"),
+        (r#""body": "Корзина""#, page, "unsupported"),
+        (r#""body": "basket", "body_absent": "Сбой""#, page, "mismatch"),
+        (r#""body": "error", "body_absent": "Сбой""#, page, "unsupported"),
+        (r#""json": {"ok": true}"#, page, "mismatch"),
+        (r#""json": {"ok": true}"#, data, "up"),
+        (r#""json": {"name": "Ош"}"#, data, "unsupported"),
+        (r#""json": {"name": "Ош", "ok": false}"#, data, "mismatch"),
+        (r#""json_tests": {"name": {"not": "Ош"}}"#, data, "unsupported"),
+        (r#""json": {"ok": true}"#, b"{\"name\": \"\x95\x5c\", \"ok\": true}", "unsupported"),
+    ] {
+        for name in ["ISO-8859-15", "windows-1251", "GB2312", "Shift_JIS", "euc-kr", "big5"] {
+            for header in ["Content-Type: text/html; charset=", "Content-Encoding: "] {
+                let found = outcome(options, &format!("{header}{name}"), body);
+                assert!(found.starts_with(expected), "{options} {header}{name}: {found}");
+            }
+        }
+    }
+
+    for (header, body, expected) in [
+        ("Content-Type: text/html; charset=utf-16le", &b"O\0K\0"[..], "unsupported"),
+        ("Content-Type: text/html; charset=IBM037", b"\xd6\xd2", "unsupported"),
+        ("Content-Type: text/html; charset=iso-8859-15", b"\xff\xfeO\0K\0", "unsupported"),
+        ("A: b", b"<?xml version='1.0' encoding='utf-16'?>", "mismatch"),
+        ("Content-Encoding: Binary", b"OK", "up"),
+        ("Content-Encoding: none", b"", "mismatch"),
+        ("Content-Encoding: utf-8, br", b"", "unsupported"),
+        ("Content-Encoding: x-gzip", b"", "unsupported"),
+    ] {
+        let found = outcome(r#""body": "OK""#, header, body);
+        assert!(found.starts_with(expected), "{header}: {found}");
+    }
+}
+
+#[test]
+fn a_failed_json_test_names_the_field_and_the_test() {
+    let options = r#""json_tests": {"n": {"min": 1, "max": 9}, "l": {"min_length": 2}, "e": {"exists": false}}"#;
+    for (body, expected) in [
+        (r#"{"n": 9, "l": "ab"}"#, "up"),
+        (r#"{"n": 10}"#, "mismatch: json: n is 10, expected a number of at most 9"),
+        (r#"{"n": "5"}"#, "mismatch: json: n is \"5\", expected a number of at least 1"),
+        (r#"{"n": 1}"#, "mismatch: json: l is missing, expected a length of at least 2"),
+        (
+            r#"{"n": 1, "l": [0]}"#,
+            "mismatch: json: l is a list of 1 item, expected a length of at least 2",
+        ),
+        (
+            r#"{"n": 1, "l": "ab", "e": null}"#,
+            "mismatch: json: e is null, expected it to be missing",
+        ),
+    ] {
+        assert_eq!(outcome(options, "A: b", body.as_bytes()), expected);
+    }
+}
+
+#[test]
 fn json_failures_name_the_field_and_hide_secrets() {
     let options =
         r#""json": {"state": "grün", "db.up": true}, "headers": {"X-Key": "key=hunter2"}"#;

@@ -371,6 +371,7 @@ fn reports_show_the_days_that_a_certificate_has_left() {
                     issuer: String::new(),
                     flaw: None,
                     trust: None,
+                    redirect: None,
                 });
                 let (version, cipher) = (String::new(), String::new());
                 sample.tls = Some(Box::new(Tls { version, cipher, certificate }));

@@ -4,6 +4,10 @@
 //! receive it as an `http` object instead. This module also converts the preset to that object and,
 //! for older agents, the object to a script.
 
+mod json_keys;
+mod warnings;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::headers::{read_headers, write_members};
@@ -11,19 +15,18 @@ use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, to_json_line};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{
-    Credentials, Environment, HEADERS_MAX, HIDDEN, HeaderTemplate, RequestPart, Secret,
-    SecretHeader, Template,
+    Credentials, Environment, FreeText, HEADERS_MAX, HIDDEN, HeaderTemplate, RequestPart, Secret,
+    SecretHeader, Template, is_plain_header,
 };
-use crate::base::units::{Host, HostPort, is_host};
-use crate::model::http::{
-    HttpCheck, HttpOptions, JsonField, Redirects, StatusPattern, compact_json, is_credential,
-};
+use crate::base::units::{Host, HostPort, is_host, percent_encode, refuse_variable_in_host};
+use crate::model::http::{HttpCheck, HttpOptions, Redirects, StatusPattern, is_credential};
 use crate::model::script::preset::Preset;
 use crate::model::script::{PATTERNS_MAX, TEXT_BYTES_MAX};
 use crate::model::{CheckKind, Target};
+use json_keys::json_keys;
 
 /// The keys that are valid only for the `http` and `https` presets (built-in scripts).
-pub(super) const HTTP_KEYS: [&str; 10] = [
+pub(super) const HTTP_KEYS: [&str; 11] = [
     "method",
     "path",
     "headers",
@@ -33,6 +36,7 @@ pub(super) const HTTP_KEYS: [&str; 10] = [
     "body",
     "body_absent",
     "json",
+    "json_tests",
     "redirects",
 ];
 
@@ -41,19 +45,21 @@ const REQUEST_BODY_BYTES_MAX: usize = 64 * 1024;
 /// Maximum length of a user name or password, either of which may be a long token.
 const LOGIN_BYTES_MAX: usize = 2048;
 const STATUSES_MAX: usize = 32;
-const JSON_FIELDS_MAX: usize = 32;
-const JSON_PATH_BYTES_MAX: usize = 256;
+/// Maximum number of different values from the environment in [`HttpCheck::secrets`].
+const SECRETS_MAX: usize = 64;
 
 /// Parses or serializes the keys listed in [`HTTP_KEYS`], except for `password`.
 pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
-    let HttpOptions { method, headers, request_body, body_absent, json, redirects, .. } =
-        &mut preset.http;
+    let HttpOptions {
+        method, headers, request_body, body_absent, json, json_tests, redirects, ..
+    } = &mut preset.http;
     keys.validated_string("method", method, "a method in quotes", check_method);
     keys.validated_string("path", &mut preset.path, "a path in quotes", check_path);
     keys.headers("headers", headers);
     request_body_key(keys, request_body);
     keys.key("status", &mut preset.status, read_statuses, |statuses| write_statuses(statuses));
-    content_keys(keys, &mut preset.body, body_absent, json);
+    content_keys(keys, &mut preset.body, body_absent);
+    json_keys(keys, json, json_tests);
     redirects_key(keys, redirects);
 }
 
@@ -110,7 +116,7 @@ pub(super) fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), Stri
 pub(super) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
     let options = &preset.http;
     if options.method.as_deref() == Some("HEAD") {
-        for key in ["body", "body_absent", "json"] {
+        for key in ["body", "body_absent", "json", "json_tests"] {
             object.problem_at_key(key, "the response to HEAD has no body; remove \"method\"");
         }
     }
@@ -134,6 +140,9 @@ impl Preset {
         let mut parts = Vec::new();
         parts.extend(self.path.as_deref().map(RequestPart::Path));
         parts.extend(options.request_body.as_ref().map(|body| RequestPart::Body(body.expose())));
+        for (_, text) in self.free_texts().filter(|(_, text)| text.has_variables()) {
+            parts.push(RequestPart::Variable(text.0));
+        }
         parts.extend(options.headers.iter().map(HeaderTemplate::request_part));
         if let Some(user) = self.user.as_deref().filter(|_| self.is_http()) {
             let password = options.password.as_ref().map(Template::source);
@@ -150,11 +159,21 @@ impl Preset {
 
     /// Returns whether the preset sends a password, a token or a cookie to an HTTP server.
     pub(crate) fn has_credentials(&self) -> bool {
-        self.is_http() && (self.user.is_some() || self.http.headers.iter().any(is_credential))
+        self.is_http()
+            && (self.user.is_some()
+                || self.http.headers.iter().any(is_credential)
+                || self.free_texts().any(|(_, text)| text.has_variables()))
     }
 
-    /// Builds an `HttpCheck` from these settings. If a header refers to an environment variable
-    /// that is missing or invalid, the check is marked as disabled.
+    /// Returns the path and the request body, if they are set, each with its key.
+    fn free_texts(&self) -> impl Iterator<Item = (&'static str, FreeText<'_>)> {
+        let body = self.http.request_body.as_ref().map(Secret::expose);
+        let texts = [("path", self.path.as_deref()), ("request_body", body)];
+        texts.into_iter().filter_map(|(key, text)| Some((key, FreeText(text?))))
+    }
+
+    /// Builds an `HttpCheck` from these settings. If an environment variable is missing or has an
+    /// invalid value, the check is marked as disabled.
     pub(super) fn to_http_check(
         &self,
         server_name: Option<String>,
@@ -162,24 +181,60 @@ impl Preset {
     ) -> HttpCheck {
         let options = self.http.clone();
         let default_method = if options.request_body.is_some() { "POST" } else { "GET" };
-        let (headers, disabled) = match self.expand_headers(environment) {
-            Ok(headers) => (headers, None),
-            Err(reason) => (Vec::new(), Some(reason)),
-        };
-        HttpCheck {
+        let written = HttpCheck {
             server_name,
             method: options.method.unwrap_or_else(|| default_method.to_string()),
             path: self.path.clone().unwrap_or_else(|| "/".to_string()),
-            headers,
             request_body: options.request_body,
             has_credentials: self.has_credentials(),
             status: self.status.clone(),
             body: self.body.clone(),
             body_absent: options.body_absent,
             json: options.json,
+            json_tests: options.json_tests,
             redirects: options.redirects,
-            disabled,
+            ..HttpCheck::default()
+        };
+        self.expand_check(written.clone(), environment)
+            .unwrap_or_else(|reason| HttpCheck { disabled: Some(reason), ..written })
+    }
+
+    /// Adds the headers to `check`, and replaces the variables in its path and body. The error
+    /// message contains no value.
+    fn expand_check(
+        &self,
+        mut check: HttpCheck,
+        environment: Environment<'_>,
+    ) -> Result<HttpCheck, String> {
+        check.headers = self.expand_headers(environment)?;
+        let mut secrets = BTreeSet::new();
+        for (template, header) in self.http.headers.iter().zip(&check.headers) {
+            if template.value.has_variables() && is_plain_header(&header.name) {
+                secrets.insert(header.value.expose().to_string());
+            }
         }
+
+        let path = FreeText(&check.path).expand(environment, &mut |before, value| {
+            let encoded = encode_for_path(before, &value);
+            secrets.insert(value);
+            encoded
+        });
+        check.path = check_path(&path.map_err(|missing| missing.to_string())?)
+            .map_err(|_| "the path is too long with the values of its variables")?;
+        if let Some(body) = &mut check.request_body {
+            let text = FreeText(body.expose()).expand(environment, &mut |_, value| {
+                secrets.insert(value.clone());
+                value
+            });
+            *body = parse_request_body(&text.map_err(|missing| missing.to_string())?)
+                .map_err(|_| "the request body is too long with the values of its variables")?;
+        }
+
+        if secrets.len() > SECRETS_MAX {
+            return Err(format!("the request has more than {SECRETS_MAX} variables"));
+        }
+        check.secrets = secrets.into_iter().map(Secret::new).collect();
+        Ok(check)
     }
 
     /// Returns the custom headers with their environment variables expanded, followed by an
@@ -202,6 +257,13 @@ impl Preset {
     }
 }
 
+/// Percent-encodes a value for the position after `before` in a path and query. Outside the query,
+/// `/` and `:` are kept, because tokens that span several segments are common.
+fn encode_for_path(before: &str, value: &str) -> String {
+    let encoded = percent_encode(value);
+    if before.contains('?') { encoded } else { encoded.replace("%2F", "/").replace("%3A", ":") }
+}
+
 fn expand(template: &Template, environment: Environment<'_>) -> Result<Secret, String> {
     template.expand(environment).map_err(|missing| missing.to_string())
 }
@@ -216,8 +278,10 @@ impl Entry for HttpCheck {
         });
         request_body_key(keys, &mut self.request_body);
         keys.flag("credentials", &mut self.has_credentials);
+        keys.key("secrets", &mut self.secrets, read_secrets, |secrets| write_secrets(secrets));
         keys.key("status", &mut self.status, read_statuses, |statuses| write_statuses(statuses));
-        content_keys(keys, &mut self.body, &mut self.body_absent, &mut self.json);
+        content_keys(keys, &mut self.body, &mut self.body_absent);
+        json_keys(keys, &mut self.json, &mut self.json_tests);
         redirects_key(keys, &mut self.redirects);
         keys.validated_string("disabled", &mut self.disabled, "text in quotes", check_text);
     }
@@ -292,11 +356,9 @@ fn content_keys(
     keys: &mut Keys<'_, '_>,
     body: &mut Option<String>,
     body_absent: &mut Option<String>,
-    json: &mut Vec<JsonField>,
 ) {
     keys.validated_string("body", body, "text in quotes", check_text);
     keys.validated_string("body_absent", body_absent, "text in quotes", check_text);
-    keys.key("json", json, read_json_fields, |fields| write_json_fields(fields));
 }
 
 fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Redirects) {
@@ -343,6 +405,7 @@ pub(super) fn check_path(text: &str) -> Result<String, String> {
 }
 
 pub(super) fn check_server_name(name: &str) -> Result<String, String> {
+    refuse_variable_in_host(name)?;
     if !is_host(name) {
         return Err("expected a host name such as \"www.example.org\"".to_string());
     }
@@ -368,6 +431,15 @@ fn write_secret_headers(headers: &[SecretHeader]) -> String {
         members.push(format!("{}: {}", quote(name), quote(value.expose())));
     }
     write_members(&members)
+}
+
+fn read_secrets(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Secret>> {
+    cx.list(SECRETS_MAX, |cx| read_secret(cx, parse_request_body))
+}
+
+fn write_secrets(secrets: &[Secret]) -> String {
+    let items: Vec<String> = secrets.iter().map(|secret| quote(secret.expose())).collect();
+    format!("[{}]", items.join(", "))
 }
 
 /// Reads one status or a list of them.
@@ -404,46 +476,6 @@ fn write_statuses(statuses: &[StatusPattern]) -> String {
     }
 }
 
-/// Reads an object that maps paths in a JSON response to their expected values. Invalid and
-/// duplicate fields are reported and skipped.
-fn read_json_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonField>> {
-    let members = cx.value.object().unwrap_or_default();
-    if !(1..=JSON_FIELDS_MAX).contains(&members.len()) {
-        cx.problem(format!(
-            "expected 1 to {JSON_FIELDS_MAX} fields, such as {{ \"db.ok\": true }}"
-        ));
-        return None;
-    }
-
-    let mut fields: Vec<JsonField> = Vec::new();
-    for member in members {
-        let path = member.key.into_owned();
-        let expected = compact_json(member.value);
-        let problem = if !(1..=JSON_PATH_BYTES_MAX).contains(&path.len()) {
-            format!("expected a path of 1 to {JSON_PATH_BYTES_MAX} bytes, such as \"db.ok\"")
-        } else if path.starts_with("$.") {
-            "expected a path such as \"items.0.ok\", without \"$.\"".to_string()
-        } else if expected.len() > TEXT_BYTES_MAX {
-            format!("expected a value of at most {TEXT_BYTES_MAX} bytes")
-        } else if fields.iter().any(|field| field.path == path) {
-            "this field is given twice; remove one".to_string()
-        } else {
-            fields.push(JsonField { path, expected });
-            continue;
-        };
-        cx.problems.add(member.at, cx.path, || problem);
-    }
-    Some(fields)
-}
-
-fn write_json_fields(fields: &[JsonField]) -> String {
-    let mut members = Vec::new();
-    for JsonField { path, expected } in fields {
-        members.push(format!("{}: {expected}", quote(path)));
-    }
-    write_members(&members)
-}
-
 #[cfg(test)]
 mod tests {
     use crate::base::units::AddressFilter;
@@ -452,7 +484,7 @@ mod tests {
     };
     use crate::model::{CheckKind, Target};
 
-    const EVERY_OPTION: &str = r#"{ "preset": "https", "method": "PUT", "path": "/a", "headers": { "X-Key": "k ${TOKEN}", "X-Id": "literal-1" }, "request_body": "literal-2", "status": ["2xx", 401], "body": "a", "body_absent": "b", "json": { "a.b": [1,"é"], "c": null }, "redirects": "any", "user": "me", "password": "literal-3" }"#;
+    const EVERY_OPTION: &str = r#"{ "preset": "https", "method": "PUT", "path": "/a", "headers": { "X-Key": "k ${TOKEN}", "X-Id": "literal-1" }, "request_body": "literal-2", "status": ["2xx", 401], "body": "a", "body_absent": "b", "json": { "a.b": [1,"é"], "c": null }, "json_tests": { "n": { "min": 1, "max": 2.5 }, "l": { "contains": {"a":1}, "not": [] } }, "redirects": "any", "user": "me", "password": "literal-3" }"#;
 
     fn parse(keys: &str, script: &str) -> Result<Fleet, String> {
         let text = format!(
@@ -493,6 +525,46 @@ mod tests {
     }
 
     #[test]
+    fn a_variable_in_the_path_or_body_is_a_credential() {
+        let script = r#"{"preset": "http", "path": "/${env:A}?k=${env:A}&${A}", "request_body": "${env:A} ${A}"}"#;
+        let fleet = parse("", script).unwrap();
+        assert!(fleet.targets[0].has_credentials() && !fleet.has_literal_credentials());
+        let targets = sent(&fleet, Some("a/b+ c"));
+        let json = agent_config_json(&targets);
+        assert!(json.contains(r#""/a/b%2B%20c?k=a%2Fb%2B%20c&${A}""#), "{json}");
+        assert!(json.contains(r#""a/b+ c ${A}""#), "{json}");
+        assert_eq!(parse_agent_config(json.as_bytes(), &AddressFilter::default()), Ok(targets));
+
+        let json = agent_config_json(&sent(&fleet, Some(&"x".repeat(5000))));
+        assert!(json.contains("the path is too long") && !json.contains("xxx"), "{json}");
+    }
+
+    #[test]
+    fn the_explicit_spelling_works_in_a_login_but_no_variable_in_a_host() {
+        let fleet = |target: &str| {
+            parse_fleet(format!(r#"{{"targets": [{target}]}}"#).as_bytes(), KeyRule::Waived)
+        };
+        let login = fleet(r#""t https://${env:U}:${env:P}@h/?k=${env:K}""#).unwrap();
+        let json = agent_config_json(&sent(&login, Some("x")));
+        assert!(json.contains("Basic eDp4") && json.contains("/?k=x"), "{json}");
+
+        for target in [
+            r#""t https://${HOST}/a""#,
+            r#""https://me:pw@a.${env:HOST}""#,
+            r#""t ${env:HOST}:443""#,
+            r#""t=${HOST}:443""#,
+            r#""t ping://${env:HOST}""#,
+            r#""t dns://${HOST}/example.org""#,
+            r#""t dns://h/${env:HOST}""#,
+            r#"{"name": "t", "address": "${HOST}"}"#,
+            r#"{"name": "t", "address": "h:1", "tls": true, "server_name": "${env:HOST}"}"#,
+        ] {
+            let problem = fleet(target).unwrap_err()[0].to_string();
+            assert!(problem.contains("host name without environment variables"), "{problem}");
+        }
+    }
+
+    #[test]
     fn older_agents_get_a_script_if_it_can_express_the_check() {
         for (options, is_expressible) in [
             (r#""path": "/a", "status": 204, "body": "ok""#, true),
@@ -510,7 +582,8 @@ mod tests {
             let fleet = parse(r#""server_name": "shop","#, &script).unwrap();
             let (adapted, limitations) =
                 Capabilities::of_older_agent(true).adapt(&sent(&fleet, None).into());
-            assert_eq!(limitations.describe().is_none(), is_expressible, "{options}");
+            let is_exact = options.contains("none");
+            assert_eq!(limitations.describe().is_none(), is_exact, "{options}");
             assert_eq!(adapted.len(), usize::from(is_expressible), "{options}");
             if let [target] = &adapted[..] {
                 let expected = fleet.targets[0].exchange.expand(&target.address);
@@ -539,6 +612,15 @@ mod tests {
             (r#""status": 99"#, "from 100 to 599"),
             (r#""json": {}"#, "expected 1 to 32 fields"),
             (r#""json": {"$.a": 1}"#, "without \"$.\""),
+            (r#""json_tests": {"a": 1}"#, "for equality, use \"json\""),
+            (r#""json_tests": {"a": {"matches": "x"}}"#, "unknown test"),
+            (r#""json_tests": {"a": {"max": "1"}}"#, "without quotes"),
+            (r#""json_tests": {"a": {"min_length": -1}}"#, "whole number"),
+            (r#""json_tests": {"a": {"min": 10, "max": 9}}"#, "greater than max"),
+            (r#""json_tests": {"a": {"min": 1, "contains": 1}}"#, "need a number"),
+            (r#""json_tests": {"a": {"not": 1, "not": 2}}"#, "given twice"),
+            (r#""json_tests": {"a": {"exists": false, "not": 1}}"#, "alone"),
+            (r#""method": "HEAD", "json_tests": {"a": {"exists": true}}"#, "has no body"),
             (r#""redirects": true"#, "\"same-host\", \"any\" or \"none\""),
         ] {
             let problems = parse("", &format!(r#"{{"preset": "http", {options}}}"#)).unwrap_err();

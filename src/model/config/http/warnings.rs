@@ -1,0 +1,69 @@
+//! Warns about text in HTTP checks that is taken literally, although it looks as if it weren't.
+
+use crate::base::json;
+use crate::base::text::escape;
+use crate::model::script::preset::Preset;
+
+impl Preset {
+    /// Returns a warning for each variable that isn't expanded, and each comparison under `json`.
+    pub(crate) fn literal_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (key, text) in self.free_texts() {
+            if text.has_unexpanded_reference() {
+                warnings.push(format!(
+                    "${{...}} in \"{key}\" is sent as written; for an environment variable, write \
+                     ${{env:NAME}}"
+                ));
+            }
+        }
+        for field in &self.http.json {
+            let text = json::parse(field.expected.as_bytes()).ok().and_then(|value| value.str());
+            if text.is_some_and(|text| looks_like_comparison(&text)) {
+                warnings.push(format!(
+                    "\"json\" expects {} to be the text {}; to compare it, use \"json_tests\" with \
+                     min, max or not",
+                    escape(&field.path),
+                    field.expected
+                ));
+            }
+        }
+        warnings
+    }
+}
+
+fn looks_like_comparison(text: &str) -> bool {
+    let text = text.trim_start();
+    if ["!=", "==", "<=", ">=", "<>"].iter().any(|operator| text.starts_with(operator)) {
+        return true;
+    }
+    // Require a number, because text such as `<none>` is a plausible value.
+    let operand = text.strip_prefix(['<', '>', '=', '≤', '≥']).unwrap_or_default();
+    operand.trim_start_matches([' ', '-', '+', '.']).starts_with(|c: char| c.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn only_text_that_looks_like_a_variable_or_comparison_gets_a_warning() {
+        for (options, expected) in [
+            (r#""path": "/?key=${KEY}""#, Some("in \"path\" is sent as written")),
+            (r#""request_body": "hunter2 ${KEY}""#, Some("in \"request_body\" is sent as written")),
+            (r#""path": "/${env:KEY}", "request_body": "${env:KEY} $5""#, None),
+            (r#""json": {"used": "< 65"}"#, Some("expects used to be the text \"< 65\"")),
+            (r#""json": {"used": ">-0.5"}"#, Some("json_tests")),
+            (r#""json": {"state": "!= failed"}"#, Some("json_tests")),
+            (r#""json": {"a": "<none>", "b": 65, "c": "65", "d": ""}"#, None),
+        ] {
+            let text = format!(
+                r#"{{"targets": [{{"name": "t", "address": "h:1", "script": {{"preset": "http", {options}}}}}]}}"#
+            );
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            let warnings = fleet.targets[0].exchange.http_preset().unwrap().literal_warnings();
+            assert_eq!(warnings.len(), usize::from(expected.is_some()), "{options}");
+            let text = warnings.concat();
+            assert!(text.contains(expected.unwrap_or("")) && !text.contains("hunter2"), "{text}");
+        }
+    }
+}

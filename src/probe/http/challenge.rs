@@ -1,0 +1,48 @@
+//! Explains a 401 response that asks for an authentication scheme which the probe lacks.
+
+use crate::net::http::message::Headers;
+
+/// The common schemes that need a dialogue with the server. Others, such as `Bearer`, can be
+/// satisfied with a custom header.
+const UNSUPPORTED_SCHEMES: [&str; 3] = ["Digest", "NTLM", "Negotiate"];
+
+/// Returns advice if the response asks for an unsupported scheme, and offers no supported one.
+pub(super) fn advice(headers: &Headers) -> Option<String> {
+    if offers(headers, "Basic") || offers(headers, "Bearer") {
+        return None;
+    }
+    let scheme = UNSUPPORTED_SCHEMES.into_iter().find(|scheme| offers(headers, scheme))?;
+    Some(format!(
+        "{scheme} authentication is not supported, but \"status\": 401 checks that the device is alive"
+    ))
+}
+
+/// Returns whether one of the challenges has this scheme (RFC 9110, section 11.6.1).
+fn offers(headers: &Headers, scheme: &str) -> bool {
+    headers.list("www-authenticate").any(|item| {
+        let first_word = item.split(u8::is_ascii_whitespace).next().unwrap_or_default();
+        first_word.eq_ignore_ascii_case(scheme.as_bytes())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_is_given_only_if_no_offered_scheme_is_supported() {
+        for (challenges, expected) in [
+            (r#"digest realm="Basic camera", qop="auth,auth-int""#, Some("Digest")),
+            ("Negotiate\r\nWWW-Authenticate: NTLM", Some("NTLM")),
+            ("Digest realm=\"a\"\r\nWWW-Authenticate: Basic realm=\"a\"", None),
+            (r#"Digest realm="a", Basic realm="a""#, None),
+            (r#"Token realm="Digest""#, None),
+        ] {
+            let mut headers = Headers::default();
+            let text = format!("WWW-Authenticate: {challenges}\r\n\r\n");
+            headers.read_from(&mut text.as_bytes(), 1000).unwrap();
+            let advice = advice(&headers);
+            assert_eq!(advice.as_ref().and_then(|text| text.split(' ').next()), expected, "{text}");
+        }
+    }
+}
