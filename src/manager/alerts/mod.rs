@@ -13,3 +13,6 @@ pub mod rehearse;
 #[cfg(not(test))]
 #[doc(hidden)]
 pub use crate::compat::in_manager_alerts::*;
+
+#[cfg(test)]
+mod tests;

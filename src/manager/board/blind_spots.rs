@@ -89,7 +89,13 @@ impl<'a> BlindSpots<'a> {
             let mut due = since;
             for row in self.rows.layout().rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
-                due = due.max(diagnosis.due);
+                // A target may take a while to return after its line or its power.
+                let agent = &self.agents[self.rows.layout().agents[row]];
+                if diagnosis.cause == Blindness::Undecided && self.rows.timelines().is_excused(row)
+                {
+                    continue;
+                }
+                due = due.max(diagnosis.due).max(agent.site.starts_up_until().unwrap_or_default());
                 // When replaying stored history, don't report the target as uncheckable if the
                 // evidence is inconclusive. A gap in its results may only mean that the manager was
                 // not running.

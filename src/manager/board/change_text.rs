@@ -12,6 +12,7 @@ use super::Board;
 use super::agents::{MAX_LISTED_NAMES, describe_path_fault};
 use super::blind_spots::NOT_DELIVERING;
 use super::rows::latest_result;
+use super::site_text;
 use super::subject::SubjectIndex;
 use super::targets::describe_partial_outage;
 use crate::base::text::{format_list, with_cause};
@@ -55,8 +56,14 @@ pub(super) fn describe_change(
             }
         }
         None => format!("{name} was removed from the fleet"),
+        Some(subject @ SubjectIndex::Agent(agent)) if change.is_past() => {
+            site_text::describe_past(board, agent, change, zone_of(board, subject))
+        }
+        Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
+            site_text::describe_line(board, agent, change, now)
+        }
         Some(subject) if change.is_past() => describe_past_outage(change, zone_of(board, subject)),
-        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, audience, now),
+        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, audience),
         Some(SubjectIndex::Certificate(target)) => {
             let zone = zone_of(board, SubjectIndex::Certificate(target));
             let status =
@@ -126,16 +133,11 @@ fn describe_target(
 
 /// Describes a change in an agent's condition, such as a disconnection or a recovery, including
 /// the cause if it is known.
-fn describe_agent(
-    board: &Board,
-    agent: AgentNo,
-    change: &Change,
-    audience: &Selection,
-    now: Wall,
-) -> String {
+fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Selection) -> String {
     let Change { was, is, .. } = change;
     let link = board.agents[agent].link.as_ref();
     let suffix = duration_suffix(change);
+    let network = if board.rows.layout().anchors[agent].is_empty() { "network" } else { "uplink" };
     let description = match (is.condition, was.condition) {
         // An agent that has reconnected keeps the `Away` condition until its results arrive, so
         // describe it as connected but not delivering results.
@@ -154,25 +156,23 @@ fn describe_agent(
             with_cause("away", if is_withheld { "" } else { error })
         }
         (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience),
+        (Condition::Flapping, _) => return site_text::describe_flapping(board, agent, is.since),
         (Condition::Trouble, _) => link.and_then(|link| link.problems().next()).unwrap_or_default(),
-        (_, Condition::UplinkDown) => {
-            let restored =
-                if board.rows.layout().anchors[agent].is_empty() { "network" } else { "uplink" };
-            let causes = board
-                .agents
-                .describe_site_outage(&board.rows, agent, change, now)
-                .unwrap_or_default();
-            with_cause(&format!("has its {restored} again{suffix}"), &causes)
-        }
+        (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
         (_, Condition::Trouble) => format!("works again{suffix}"),
-        _ => match board.agents.describe_site_outage(&board.rows, agent, change, now) {
-            Some(causes) => {
-                let lasted = format_incident_length(change.counted());
-                format!("is back after {lasted}: {causes}")
-            }
-            None => format!("connected{suffix}"),
-        },
+        (_, Condition::Flapping) => format!("is stable again{suffix}"),
+        _ => format!("connected{suffix}"),
     };
+    if was.condition.is_site_outage() && !is.condition.is_site_outage() {
+        let state = match (is.condition, was.condition) {
+            (Condition::Trouble, _) => description.clone(),
+            (_, Condition::UplinkDown) => format!("has its {network} again"),
+            _ => "is back".to_string(),
+        };
+        if let Some(text) = site_text::describe_recovery(board, agent, change, &state) {
+            return text;
+        }
+    }
     format!("agent {} {description}", board.agents[agent].name)
 }
 

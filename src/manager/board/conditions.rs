@@ -10,6 +10,7 @@ use super::blind_spots::{BlindSpot, Visibility};
 use super::change_text::describe_change;
 use super::rows::latest_result;
 use super::shared_agent::{VisibleTrouble, visible_trouble};
+use super::site_text;
 use super::subject::SubjectIndex;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
@@ -53,6 +54,11 @@ pub trait AlertSource {
     /// `selection`.
     fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
         VisibleTrouble::All
+    }
+    /// Returns what an alert adds to an event about a site, such as its addresses and note, for a
+    /// receiver that may see only the agents in `selection`.
+    fn site_details(&self, _change: &Change, _selection: &Selection) -> Vec<String> {
+        Vec::new()
     }
 }
 
@@ -104,7 +110,7 @@ impl BoardView<'_> {
     /// no confirmation.
     fn agent_condition(&self, agent: AgentNo) -> Option<TimedCondition> {
         let Board { rows, agents, targets, .. } = self.board;
-        let announced = agents[agent].announced.0?;
+        let announced = agents[agent].alert_condition()?;
         if agents[agent].muted.is_some() {
             return None;
         }
@@ -146,6 +152,12 @@ impl BoardView<'_> {
 impl AlertSource for BoardView<'_> {
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
         match self.board.find_subject(subject) {
+            Some(SubjectIndex::Agent(agent)) if !matches!(subject, Subject::Agent(_)) => {
+                let agent = &self.board.agents[agent];
+                let is_line = matches!(subject, Subject::Line(_));
+                let announced = if is_line { agent.site.line } else { agent.site.backup };
+                announced.0.filter(|_| agent.muted.is_none())
+            }
             Some(index) => self.condition(index),
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
@@ -185,8 +197,14 @@ impl AlertSource for BoardView<'_> {
         subjects.extend(certificates);
         subjects.extend(partial_outages);
         for agent in board.agents.iter() {
-            if agent.announced.problem().is_some() {
+            if agent.announced.problem().is_some() || agent.site.flapping_since.is_some() {
                 subjects.push(Subject::Agent(agent.name.clone()));
+            }
+            if agent.site.line.problem().is_some() {
+                subjects.push(Subject::Line(agent.name.clone()));
+            }
+            if agent.site.backup.problem().is_some() {
+                subjects.push(Subject::Backup(agent.name.clone()));
             }
         }
         for (subject, (condition, _)) in &board.receivers {
@@ -211,6 +229,10 @@ impl AlertSource for BoardView<'_> {
                 events.push(self.event(target.outage_change(outage)));
             }
         }
+        for agent in self.board.agents.iter() {
+            let changes = agent.site.finished_after(&agent.name, no);
+            events.extend(changes.into_iter().map(|change| self.event(change)));
+        }
         events.sort_by_key(|event| event.began());
         events
     }
@@ -233,6 +255,13 @@ impl AlertSource for BoardView<'_> {
 
     fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble {
         visible_trouble(&self.board.agents, &self.board.rows, agent, selection)
+    }
+
+    fn site_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
+        let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) else {
+            return Vec::new();
+        };
+        site_text::details(self.board, agent, change, selection, self.now)
     }
 
     fn event(&self, change: Change) -> AlertEvent {
@@ -400,7 +429,7 @@ mod tests {
         play.rows(50, "a", "++ ++");
         assert_eq!(condition(&play, &agent(), 60), Some(Condition::Fine.since(at(60))));
         let event = text(&play, &agent(), Condition::UplinkDown.since(at(20)), 60);
-        assert_eq!(event, "agent a has its uplink again after 40s");
+        assert_eq!(event, "the line of a was down for 30s; agent a has its uplink again");
         // Being away matters more than a lost uplink.
         play.rows(70, "a", "xx xx xx");
         play.link("a", 100, false);
@@ -409,7 +438,11 @@ mod tests {
         play.link("a", 160, true);
         play.rows(160, "a", "++ ++");
         let event = text(&play, &agent(), Condition::Away.since(at(100)), 170);
-        assert_eq!(event, "agent a is back after 1m10s: the cause is unknown");
+        assert_eq!(
+            event,
+            "the line of a was down for 30s, then a was down for 1m, for an unknown reason; \
+             agent a is back after 1m30s"
+        );
     }
 
     #[test]

@@ -28,11 +28,13 @@ mod clock_step;
 mod conditions;
 mod event;
 mod networks;
+mod outages;
 mod result_flow;
 pub mod rounds;
 mod rows;
 mod saved;
 mod shared_agent;
+mod site_text;
 mod snapshot;
 mod subject;
 mod targets;
@@ -43,6 +45,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
 use crate::model::config::{Catalogue, Fleet, Selection};
@@ -141,6 +144,9 @@ impl Board {
         }
         self.targets.save(&mut saved);
         saved.uplink_down.extend(self.agents.uplink_outages());
+        if self.saved_state.is_none() {
+            saved.sites = Some(self.agents.saved_sites()).filter(|sites| !sites.is_empty());
+        }
         saved
     }
 
@@ -167,6 +173,7 @@ impl Board {
             let named_at = saved.named_at.unwrap_or_default();
             self.targets.restore(&self.rows, &saved, |name| catalogue.current_name(name, named_at));
             self.agents.restore_uplink_outages(&saved.uplink_down);
+            self.agents.restore_sites(saved.sites.as_deref().unwrap_or_default());
         }
     }
 
@@ -272,6 +279,8 @@ impl Board {
         if let Some(notice) = self.agents.set_link(&self.rows, agent, link) {
             self.log_event(notice, now);
         }
+        // Bring the site's timeline up to date first, because a recovery is described from it.
+        self.agents.update_site(&self.rows, agent, now);
         self.announce_agent(agent, now);
     }
 
@@ -334,7 +343,7 @@ impl Board {
         if self.has_changes() || self.agents.has_uplink_change(&self.rows) {
             return None;
         }
-        let next_timer = self.targets.idle_until()?;
+        let next_timer = self.targets.idle_until()?.min(self.agents.idle_until()?);
         Some(self.rows.next_stale_at().map_or(next_timer, |at| at.min(next_timer)))
     }
 
@@ -352,6 +361,7 @@ impl Board {
 
     fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
         let mut targets = self.targets.take_due(now);
+        self.agents.update_faults(&mut self.rows, now);
         targets.append(&mut self.rows.update_timelines(now));
         for agent in self.agents.all() {
             if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
@@ -360,6 +370,10 @@ impl Board {
             self.announce_agent(agent, now);
         }
         self.update_mutes(now, muted);
+        let next_no = &mut || self.targets.next_outage_no();
+        for change in self.agents.evaluate_sites(&self.rows, next_no, now) {
+            self.log_change(change, now);
+        }
         for target in targets {
             let evidence = Evidence { rows: &self.rows, agents: &self.agents };
             let evaluation = self.targets.evaluate(target, Round { evidence, muted, now });
@@ -490,6 +504,12 @@ impl Board {
         self.find_target(target).map_or(0, |target| self.targets[target].uncounted_ms(span))
     }
 
+    /// Returns the recent outages and other periods of an agent's site, or `None` if there is no such
+    /// agent. An ongoing disconnection is not included, nor are the manager's own stops.
+    pub(crate) fn site_timeline(&self, agent: &Name) -> Option<&SiteTimeline> {
+        Some(self.agents.site_timeline(self.agents.find(agent)?))
+    }
+
     /// Returns whether a target is currently known to be responding.
     pub fn is_up(&self, target: &Name) -> bool {
         self.find_target(target).and_then(|target| self.rows.is_responding(target)) == Some(true)
@@ -563,12 +583,32 @@ impl Board {
     /// that doesn't count as downtime. This is the time without measurements, plus the time in
     /// maintenance windows that are excluded from uptime.
     fn without_gaps(&self, mut change: Change) -> Change {
-        let Subject::Target(target) = &change.subject else { return change };
+        let Subject::Target(target) = &change.subject else { return self.with_site_outage(change) };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
             && change.is.condition != change.was.condition;
         if has_ended {
             let span = Span { from: change.was.since, until: change.is.since };
             change.uncounted_ms = self.uncounted_ms(target, span);
+        }
+        change
+    }
+
+    /// If `change` ends an outage of a site, replaces the times at which the manager lost and
+    /// regained the agent with those of the outage. They stay if the outage explains less than half
+    /// of that period.
+    fn with_site_outage(&self, mut change: Change) -> Change {
+        let has_ended = change.was.condition.is_site_outage() && change.is.is_fine();
+        let Some(timeline) = self.site_timeline(change.subject.name()).filter(|_| has_ended) else {
+            return change;
+        };
+        let mut incidents = timeline.incidents();
+        incidents.retain(|incident| incident.overlap(change.previous_span()).is_some());
+        if let (Some(first), Some(last)) = (incidents.first(), incidents.last()) {
+            let until = last.until.min(change.is.since);
+            if until.since(first.from) >= change.counted() / 2 {
+                change.was.since = first.from;
+                change.is.since = until;
+            }
         }
         change
     }

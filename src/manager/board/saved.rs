@@ -28,6 +28,22 @@ pub struct SavedAnnouncements {
     /// periods in which the target's state was unknown, and maintenance windows that are excluded
     /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
+    pub(crate) sites: Option<Vec<SavedSite>>,
+}
+
+/// What has been announced about a site.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SavedSite {
+    pub agent: Name,
+    /// The time up to which the agent's records had been searched for finished periods.
+    pub reviewed_until: Option<Wall>,
+    pub flapping_since: Option<Wall>,
+    pub degraded_since: Option<Wall>,
+    pub backup_since: Option<Wall>,
+    /// The most recent finished periods of each kind.
+    pub outages: Vec<FinishedOutage>,
+    pub degraded: Vec<FinishedOutage>,
+    pub backup: Vec<FinishedOutage>,
 }
 
 /// The last announced condition of a target.
@@ -42,13 +58,15 @@ pub struct TargetState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FinishedOutage {
     /// The outage's sequence number, or 0 if it triggers no notification. Outages are numbered from
-    /// 1 across all targets, in order of discovery.
+    /// 1 across all targets and sites, in order of discovery.
     pub no: u64,
     pub from: Wall,
     pub until: Wall,
 }
 
-object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps);
+object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites);
+object_fields!(SavedSite: agent, reviewed_until, flapping_since, degraded_since, backup_since,
+    outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);
 

@@ -12,12 +12,14 @@ use super::agents::LinkState;
 use super::event::Event;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_age, format_count, format_latency};
+use crate::base::units::{AddressScope, format_age, format_count, format_latency};
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
+use crate::manager::evaluate::site::CurrentLine;
 use crate::manager::silences::Cause;
+use crate::model::config::BUILT_IN;
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -96,7 +98,8 @@ pub struct AgentStatus {
     /// Whether the agent counts as lost: either its uplink is down, or it has been disconnected for
     /// at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
-    /// The fraction of the agent's recent connections that needed a retransmission.
+    /// The packet loss of the agent's line. Older agents don't measure that, so for them it is the
+    /// fraction of their recent connections that needed a retransmission.
     pub(crate) loss: Ratio,
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.
@@ -104,6 +107,9 @@ pub struct AgentStatus {
     /// Whether the agent has no direct way to test its own network, because it has neither a router
     /// to ping nor targets that test its uplink. It then has to guess whether the network works.
     pub is_guessing: bool,
+    pub(crate) line: CurrentLine,
+    /// The `note` in the agent's entry. It must be escaped for display.
+    pub(crate) note: Option<String>,
 }
 
 /// A point-in-time copy of the state of targets and agents, with the number of targets in each
@@ -259,10 +265,11 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         let agent = board.rows.layout().agents[row];
         losses[agent] = [losses[agent], board.rows[row].current().loss().share()].into_iter().sum();
     }
-    for ((agent, loss), anchors) in
-        board.agents.iter().zip(losses).zip(board.rows.layout().anchors.iter())
-    {
+    for (index, loss) in board.agents.all().zip(losses) {
+        let agent = &board.agents[index];
+        let line = board.agents.line(index, now);
         let link = agent.link.as_ref();
+        let measures_line = link.is_some_and(|link| link.line.is_some());
         let path = link.filter(|link| link.connected).and_then(|link| link.path);
         let is_away = link
             .is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME);
@@ -272,12 +279,28 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
             is_lost: agent.uplink_down.is_some() || is_away,
-            loss,
+            loss: if measures_line { line.quality.loss() } else { loss },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
-            is_guessing: anchors.is_empty() && path.is_some_and(|path| path.guessing),
+            is_guessing: path.is_some_and(|path| path.guessing) && needs_anchors(board, index),
+            line,
+            note: agent.note.clone(),
         });
     }
     agents
+}
+
+/// Returns whether anchors would help an agent that has no router to ping. They wouldn't help a
+/// manager that has no line to watch, because it has a public address or probes nothing itself.
+fn needs_anchors(board: &Board, agent: AgentNo) -> bool {
+    if !board.rows.layout().anchors[agent].is_empty() {
+        return false;
+    }
+    if board.agents[agent].name.as_str() != BUILT_IN {
+        return true;
+    }
+    let scope = board.agents.lan_address(agent).map(|ip| AddressScope::classify(ip, |_| false));
+    let mut rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
+    scope != Some(AddressScope::Public) && rows.any(|row| row.target.kind.uses_network())
 }
 
 /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's

@@ -10,6 +10,7 @@ use crate::model::alert::Subject;
 pub(super) enum SubjectIndex {
     Target(TargetNo),
     Certificate(TargetNo),
+    /// An agent, or the line or backup line of its site.
     Agent(AgentNo),
     /// A partial outage, in which the target is down for only some of its agents.
     PartialOutage(TargetNo),
@@ -24,7 +25,9 @@ impl SubjectIndex {
             Subject::Certificate(name) => {
                 SubjectIndex::Certificate(rows.layout().target_index(name)?)
             }
-            Subject::Agent(name) => SubjectIndex::Agent(agents.find(name)?),
+            Subject::Agent(name) | Subject::Line(name) | Subject::Backup(name) => {
+                SubjectIndex::Agent(agents.find(name)?)
+            }
             Subject::Locations(name) => {
                 SubjectIndex::PartialOutage(rows.layout().target_index(name)?)
             }

@@ -3,6 +3,7 @@
 use crate::base::json::{Object, document};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
+use crate::manager::evaluate::site::CurrentLine;
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 
@@ -72,7 +73,20 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
         .or_null("trouble", trouble)
         .field("guessing", &agent.is_guessing.then_some(true))
         .or_null("uplink_down", agent.uplink_down)
-        .f64("loss", agent.loss.fraction());
+        .f64("loss", agent.loss.fraction())
+        .object("line", |o| write_line(o, &agent.line));
+}
+
+fn write_line(o: &mut Object<'_>, line: &CurrentLine) {
+    let latency = line.quality.latency();
+    o.field("state", &line.state)
+        .f64("loss", line.quality.loss().fraction())
+        .field("unconfirmed", &line.quality.is_unconfirmed().then_some(true))
+        .or_null("p50_us", latency.map(|latency| latency.p50_us))
+        .or_null("jitter_us", latency.and_then(|latency| latency.jitter_us))
+        .or_null("provider", line.provider)
+        .or_null("public_address", line.public_address)
+        .or_null("backup", line.is_backup);
 }
 
 fn write_receiver(o: &mut Object<'_>, receiver: &Receiver) {

@@ -12,12 +12,12 @@ use crate::base::error::Result;
 use crate::base::json::{Object, object_fields};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
-    DatedTrace, ONGOING, QualitySummary, SiteOutage, SiteTimeline, trace_during,
+    DatedTrace, ONGOING, PeriodLoss, QualitySummary, SiteOutage, SiteTimeline, trace_during,
 };
 use crate::manager::evaluate::timeline::{StateChange, keep_latest};
 use crate::model::line::{Hop, LineAddresses};
 use crate::model::maintenance::Span;
-use crate::model::stats::Spans;
+use crate::model::stats::{Ratio, Spans};
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::StateFile;
 
@@ -44,6 +44,7 @@ pub(crate) struct SiteReport {
     pub degraded: Vec<Span>,
     /// The periods on the backup line, in the same form as `degraded`.
     pub backup: Vec<Span>,
+    losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
     /// The quality of the line, or `None` if the agent is too old to measure it.
     pub quality: Option<QualitySummary>,
@@ -65,11 +66,18 @@ impl SiteReport {
                 .any(|outage| outage.from < window.until && window.until < outage.until),
             degraded: clip(&timeline.degraded, window),
             backup: clip(&timeline.backup, window),
+            losses: timeline.losses.clone(),
             traces: timeline.traces.clone(),
             quality: None,
             addresses: Vec::new(),
             note: None,
         }
+    }
+
+    /// Returns the packet loss in a degraded period, including any part outside the report's period.
+    pub fn loss_during(&self, span: Span) -> Ratio {
+        let during = self.losses.iter().filter(|loss| loss.span().overlap(span).is_some());
+        during.map(PeriodLoss::loss).sum()
     }
 
     /// Returns the hops that replied when the path was traced during `span`, which is an outage or
@@ -96,6 +104,7 @@ impl SiteReport {
         });
         o.objects("degraded", &self.degraded, |o, span| {
             write_period(o, *span);
+            o.f64("loss", self.loss_during(*span).fraction());
             write_trace(o, self.trace(*span));
         });
         o.objects("backup", &self.backup, |o, span| write_period(o, *span));
@@ -175,12 +184,13 @@ struct SavedSite {
     outages: Vec<SiteOutage>,
     degraded: Vec<(Wall, Wall)>,
     backup: Vec<(Wall, Wall)>,
+    losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
 }
 
 object_fields!(SavedSites: sites, until);
 object_fields!(SavedSite: id, running, outages, degraded or Vec::new(), backup or Vec::new(),
-    traces or Vec::new());
+    losses or Vec::new(), traces or Vec::new());
 
 impl SavedSites {
     /// Collects the last year of outages for each site (an agent's host and network). Each site is
@@ -192,6 +202,9 @@ impl SavedSites {
         for (id, timeline) in timelines {
             let mut outages = timeline.outages_within(kept);
             keep_latest(&mut outages, SAVED_MAX);
+            let mut losses = timeline.losses;
+            losses.retain(|loss| loss.until > kept.from);
+            keep_latest(&mut losses, SAVED_MAX);
             let mut traces = timeline.traces;
             traces.retain(|trace| kept.contains(trace.at));
             keep_latest(&mut traces, SAVED_TRACES_MAX);
@@ -201,6 +214,7 @@ impl SavedSites {
                 outages,
                 degraded: to_saved(&timeline.degraded, kept),
                 backup: to_saved(&timeline.backup, kept),
+                losses,
                 traces,
             });
         }
@@ -229,6 +243,7 @@ impl SavedSites {
             outages: site.outages.clone(),
             degraded: from_saved(&site.degraded),
             backup: from_saved(&site.backup),
+            losses: site.losses.clone(),
             traces: site.traces.clone(),
         };
         saved.spliced(from.min(self.until), &known)

@@ -36,7 +36,14 @@ impl Condition {
     /// for a target and as `connected` for an agent.
     pub fn display_name(self, subject: &Subject) -> &'static str {
         match (self, subject) {
-            (Condition::Fine, Subject::Target(_) | Subject::Locations(_)) => "up",
+            (Condition::Fine, Subject::Target(_) | Subject::Locations(_) | Subject::Line(_)) => {
+                "up"
+            }
+            (Condition::Fine, Subject::Backup(_)) => "main",
+            (Condition::Slow, Subject::Line(_)) => "degraded",
+            (Condition::Down, Subject::Line(_)) => "degraded earlier",
+            (Condition::Partly, Subject::Backup(_)) => "backup",
+            (Condition::Down, Subject::Backup(_)) => "backup earlier",
             (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {
                 "connected"
             }
@@ -48,6 +55,11 @@ impl Condition {
         }
     }
 
+    /// Returns whether an agent in this condition is cut off or has lost its network.
+    pub(crate) fn is_site_outage(self) -> bool {
+        matches!(self, Condition::Away | Condition::UplinkDown)
+    }
+
     pub fn since(self, since: Wall) -> TimedCondition {
         TimedCondition { condition: self, since }
     }
@@ -57,6 +69,8 @@ impl Condition {
         match (subject, self) {
             (
                 Subject::Agent(_)
+                | Subject::Line(_)
+                | Subject::Backup(_)
                 | Subject::Coverage(_)
                 | Subject::Receiver(_)
                 | Subject::Export(_),

@@ -24,14 +24,16 @@ impl Subject {
 }
 
 type Constructor = fn(Name) -> Subject;
-const KINDS: [(&str, Constructor); 8] = [
+const KINDS: [(&str, Constructor); 10] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
     ("places", Subject::Locations),
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
     ("export", Subject::Export),
-    // Try `coverage` before `agent`, because a `coverage` event has both keys.
+    // Try these before `agent`, because their events have that key too.
+    ("line", Subject::Line),
+    ("backup", Subject::Backup),
     ("coverage", Subject::Coverage),
     ("agent", Subject::Agent),
 ];
@@ -48,6 +50,10 @@ impl Field for Subject {
     fn write(&self, out: &mut String) {
         object(out, |o| {
             o.field(self.key(), self.name());
+            // Older releases don't know these subjects, and read them as the agent.
+            if matches!(self, Subject::Line(_) | Subject::Backup(_)) {
+                o.field("agent", self.name());
+            }
         });
     }
 }
@@ -64,6 +70,12 @@ impl Notification {
                 Subject::Certificate(_) => "certificate",
                 Subject::Coverage(_) if event.is_recovery() => "monitoring again",
                 Subject::Coverage(_) => "cannot check targets",
+                Subject::Line(_) if event.is_past() => "line degraded earlier",
+                Subject::Line(_) if event.is.is_fine() => "line up",
+                Subject::Line(_) if !event.is_recovery() => "line degraded",
+                Subject::Backup(_) if event.is_past() => "on backup line earlier",
+                Subject::Backup(_) if event.is.is_fine() => "on main line",
+                Subject::Backup(_) if !event.is_recovery() => "on backup line",
                 _ if event.is_past() => "down earlier",
                 _ => event.is.condition.display_name(&event.subject),
             };
@@ -131,11 +143,12 @@ impl Field for Notification {
     }
 }
 
-/// Parses a condition that was written by [`Condition::display_name`]. `Fine` has several display
-/// names, such as `up` and `connected`, so any unrecognised name is parsed as `Fine`.
-fn read_condition(event: &Value<'_>, key: &str) -> Result<Condition, String> {
+/// Parses a condition of `subject` that was written by [`Condition::display_name`]. An unrecognised
+/// name is parsed as `Fine`.
+fn read_condition(event: &Value<'_>, key: &str, subject: &Subject) -> Result<Condition, String> {
     let word: String = event.field(key)?;
-    Ok(Condition::from_word(&word).unwrap_or(Condition::Fine))
+    let found = Condition::ALL.iter().find(|condition| condition.display_name(subject) == word);
+    Ok(found.copied().unwrap_or(Condition::Fine))
 }
 
 impl Field for AlertEvent {
@@ -145,16 +158,17 @@ impl Field for AlertEvent {
         let uncounted_ms = value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default();
         let elapsed_ms = lasted_ms.unwrap_or_default().saturating_add(uncounted_ms);
         let began = since.before(Duration::from_millis(elapsed_ms));
+        let subject = match value.field("kind")? {
+            EventKind::Certificate => Subject::Certificate(value.field("target")?),
+            EventKind::Partly => Subject::Locations(value.field("target")?),
+            _ => Subject::read(value)?,
+        };
         Ok(AlertEvent {
             change: Change {
                 on: value.field("kind")?,
-                subject: match value.field("kind")? {
-                    EventKind::Certificate => Subject::Certificate(value.field("target")?),
-                    EventKind::Partly => Subject::Locations(value.field("target")?),
-                    _ => Subject::read(value)?,
-                },
-                was: read_condition(value, "was")?.since(began),
-                is: read_condition(value, "state")?.since(since),
+                was: read_condition(value, "was", &subject)?.since(began),
+                is: read_condition(value, "state", &subject)?.since(since),
+                subject,
                 uncounted_ms,
             },
             address: value.field("address")?,
@@ -172,7 +186,9 @@ impl Field for AlertEvent {
             subject => subject.key(),
         };
         let agent = match &self.subject {
-            Subject::Coverage(name) => Some(name.clone()),
+            Subject::Coverage(name) | Subject::Line(name) | Subject::Backup(name) => {
+                Some(name.clone())
+            }
             _ => None,
         };
         object(out, |o| {
@@ -279,6 +295,28 @@ mod tests {
                 }
                 assert_eq!(message.text().lines().count(), events.len());
             }
+        }
+    }
+
+    #[test]
+    fn events_about_a_line_name_its_agent_and_are_read_back() {
+        for (key, state, was, expected) in [
+            ("line", "degraded", "up", "pi line degraded"),
+            ("line", "up", "degraded", "pi line up"),
+            ("line", "up", "degraded earlier", "pi line degraded earlier"),
+            ("backup", "backup", "main", "pi on backup line"),
+            ("backup", "main", "backup", "pi on main line"),
+            ("agent", "connected", "down", "pi down earlier"),
+        ] {
+            let message = message(&[&event("agent", (key, "pi"), (state, was), "")]);
+            assert_eq!(message.subject(), expected);
+            let line = message.json();
+            for part in
+                [r#""agent":"pi""#.to_string(), format!(r#""state":"{state}","was":"{was}""#)]
+            {
+                assert!(line.contains(&part), "{line}");
+            }
+            assert_eq!(Notification::read(&parse(line.as_bytes()).unwrap()), Ok(message));
         }
     }
 

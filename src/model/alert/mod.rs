@@ -12,7 +12,7 @@ use crate::base::keyword::{expected_one_of, words};
 use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
 use crate::model::TargetAddress;
-use crate::model::maintenance::Pattern;
+use crate::model::maintenance::{Pattern, Span};
 use crate::model::{FailureKind, Name, Wall};
 
 mod condition;
@@ -44,7 +44,7 @@ words! {
         Slow = "slow",
         /// A certificate expires soon, is invalid, or is valid again.
         Certificate = "certificate",
-        /// An agent is disconnected, has a problem, or has recovered.
+        /// An agent or its line has a problem, or has recovered.
         Agent = "agent",
         /// A target is up overall, but can't be reached from some locations.
         Partly = "partly",
@@ -288,6 +288,10 @@ pub enum Subject {
     /// Whether an agent is able to check its targets. Events for this subject concern only the
     /// targets for which no other agent has results.
     Coverage(Name),
+    /// The line of an agent's site. It is [`Condition::Slow`] while it is degraded.
+    Line(Name),
+    /// The backup line of an agent's site. It is [`Condition::Partly`] while it is in use.
+    Backup(Name),
 }
 
 impl Subject {
@@ -300,8 +304,15 @@ impl Subject {
             | Subject::Manager(name)
             | Subject::Receiver(name)
             | Subject::Export(name)
-            | Subject::Coverage(name) => name,
+            | Subject::Coverage(name)
+            | Subject::Line(name)
+            | Subject::Backup(name) => name,
         }
+    }
+
+    /// Returns whether this is one of the subjects of a site: its agent, line or backup line.
+    pub(crate) fn is_site(&self) -> bool {
+        matches!(self, Subject::Agent(_) | Subject::Line(_) | Subject::Backup(_))
     }
 
     /// Applies `rename` to the subject's name if the subject refers to a target. Other subjects are
@@ -389,6 +400,17 @@ impl Change {
         Change { on: EventKind::Down, subject, was, is, uncounted_ms: 0 }
     }
 
+    /// Creates the event for a problem of a site that ended before it could be reported. `Down`
+    /// marks it as such, because a site never has that condition otherwise.
+    pub(crate) fn past_period(subject: Subject, span: Span) -> Change {
+        Change::new(subject, Condition::Down.since(span.from), Condition::Fine.since(span.until))
+    }
+
+    /// Returns the period for which the previous condition lasted.
+    pub(crate) fn previous_span(&self) -> Span {
+        Span { from: self.was.since, until: self.is.since }
+    }
+
     /// If this change ends a problem, returns how long the problem lasted.
     pub fn lasted(&self) -> Option<Duration> {
         let previous = self.was.condition;
@@ -408,7 +430,8 @@ impl Change {
     /// Returns whether this event reports an outage that is already over, rather than the current
     /// state.
     pub fn is_past(&self) -> bool {
-        self.on == EventKind::Down && self.is_recovery()
+        let is_past_period = self.subject.is_site() && self.was.condition == Condition::Down;
+        (self.on == EventKind::Down || is_past_period) && self.is_recovery()
     }
 
     pub fn began(&self) -> Wall {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::state::{Notified, ReceiverState};
+use super::state::{Notified, ReceiverState, covers};
 use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
@@ -129,7 +129,9 @@ impl Comparison<'_> {
             _ if self.visible_trouble(source, subject, current) == VisibleTrouble::Unaffected => {
                 Condition::Fine
             }
-            Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
+            Condition::Slow if !subject.is_site() && !self.wants(EventKind::Slow) => {
+                Condition::Fine
+            }
             Condition::Down if !source.is_responding(subject) => Condition::Down,
             Condition::Down if self.state.reported_condition(subject) == Condition::Down => {
                 return None;
@@ -150,7 +152,7 @@ impl Comparison<'_> {
     ) -> VisibleTrouble {
         match subject {
             Subject::Agent(agent) if is.condition == Condition::Trouble => {
-                source.visible_trouble(agent, &self.part)
+                source.visible_trouble(agent, self.part)
             }
             _ => VisibleTrouble::All,
         }
@@ -165,6 +167,9 @@ impl Comparison<'_> {
             .finished_outages_after(self.state.ended_notified.unwrap_or(source.last_outage_no()));
         outages.retain(|outage| {
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
+            if outage.subject.is_site() {
+                return is_long && self.concerns(&outage.subject) && !self.state.knows_of(outage);
+            }
             let span = outage.was.since..outage.is.since;
             let notified = self.state.notified.get(&outage.subject);
             let was_start_reported = notified.is_some_and(|notified| {
@@ -279,6 +284,9 @@ impl Comparison<'_> {
             {
                 event.text = text;
             }
+            for detail in source.site_details(event, self.part) {
+                event.text += &format!("; {detail}");
+            }
             event.text = self.part.redact(&event.text, |name| {
                 name != event.subject.name() && source.has_target(name)
             });
@@ -295,6 +303,10 @@ impl Comparison<'_> {
         finished_outages: &[AlertEvent],
         events: &[AlertEvent],
     ) -> bool {
+        if outage.subject.is_site() {
+            let mut same_subject = events.iter().filter(|event| event.subject == outage.subject);
+            return !same_subject.any(|event| covers(event.is, outage));
+        }
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
             // The message already has an event about the same target or agent. Give `outage` its
             // own entry only if that event is about a different condition or a later outage.
@@ -323,7 +335,9 @@ impl Comparison<'_> {
             Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name) => {
                 self.part.has_target(name)
             }
-            Subject::Agent(name) => self.wants(EventKind::Agent) && self.part.has_agent(name),
+            Subject::Agent(name) | Subject::Line(name) | Subject::Backup(name) => {
+                self.wants(EventKind::Agent) && self.part.has_agent(name)
+            }
             Subject::Receiver(_) | Subject::Export(_) => {
                 self.wants(EventKind::Agent) && *self.part == Selection::default()
             }

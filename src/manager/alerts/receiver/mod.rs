@@ -21,6 +21,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use self::comparison::Comparison;
+use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::manager::board::AlertSource;
@@ -41,6 +42,9 @@ const RETRY_MAX: Duration = Duration::from_secs(300);
 /// delayed by [`BURST_WAIT`], so that it can include the incident's remaining events.
 const BURST_MIN: usize = 10;
 const BURST_WAIT: Duration = Duration::from_secs(80);
+/// How long a site's problem waits at least, unless `group_wait` is shorter. That is enough for an
+/// agent to replace a dead connection, and for other sites that fail with it to be noticed.
+const SITE_WAIT_MIN: Duration = Duration::from_secs(5);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The progress of the message in [`ReceiverState::in_flight`].
@@ -277,6 +281,13 @@ impl Receiver {
         // of the burst. Skip this for services such as PagerDuty, which group events themselves.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         self.due_at = since.after(self.rule.group_wait);
+        // A site's problem is noticed long after it began, so count its wait from the beginning.
+        for change in differences.iter().filter(|change| change.subject.is_site()) {
+            if is_site_problem(change.is.condition) && change.was.is_fine() {
+                let outlasted_at = change.is.since.after(self.rule.group_wait);
+                self.due_at = self.due_at.min(outlasted_at.max(since.after(SITE_WAIT_MIN)));
+            }
+        }
         if let Some(burst_at) = self.burst_at.filter(|_| groups_bursts) {
             self.due_at = self.due_at.max(burst_at.after(BURST_WAIT));
         }

@@ -17,6 +17,8 @@ const LATEST_MAX: usize = 200;
 /// Maximum number of earlier e-mails that one message references. Mail clients use these references
 /// to show the message as a reply.
 const THREADS_MAX: usize = 20;
+/// Maximum number of ended problems of sites that are remembered.
+const SITE_PROBLEMS_MAX: usize = 200;
 
 /// A condition that was reported to a receiver, and the time of the report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +66,9 @@ pub struct ReceiverState {
     /// Tracks the e-mail recipients that the mail server refused. `None` if it has never refused
     /// one.
     pub(crate) recipients: Option<Recipients>,
+    /// The start and end of the last problem of each site whose recovery was reported. The agent's
+    /// records may reveal that problem only later, and it must not be reported again then.
+    pub(crate) site_problems: Option<Vec<(Subject, (Wall, Wall))>>,
 }
 
 object_fields!(Notified: condition, since, at, unsure or false, thread);
@@ -84,7 +89,7 @@ impl Notified {
     }
 }
 
-object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients, site_problems);
 
 impl ReceiverState {
     /// Puts `message` in flight. Once it is delivered, the receiver knows of the finished outages up
@@ -107,9 +112,28 @@ impl ReceiverState {
         };
         self.ended_notified = self.ended_in_flight;
         self.incidents = self.incidents_in_flight.take();
+        for event in message.events.iter().filter(|event| event.subject.is_site()) {
+            if is_site_problem(event.was.condition) && event.lasted().is_some() {
+                let problems = self.site_problems.get_or_insert_default();
+                problems.retain(|(subject, _)| *subject != event.subject);
+                problems.push((event.subject.clone(), (event.was.since, event.is.since)));
+                problems.drain(..problems.len().saturating_sub(SITE_PROBLEMS_MAX));
+            }
+        }
         for (subject, reported) in self.reported(rule, &message) {
             self.set_notified(rule, &subject, reported);
         }
+    }
+
+    /// Returns whether the receiver has been told about the finished `period` of a site, or will be
+    /// by the recovery of a problem that it knows.
+    pub(super) fn knows_of(&self, period: &Change) -> bool {
+        let notified = self.notified.get(&period.subject);
+        let mut ended = self.site_problems.iter().flatten();
+        notified.is_some_and(|notified| covers(notified.timed(), period))
+            || ended.any(|(subject, (from, until))| {
+                *subject == period.subject && *from < period.is.since && period.was.since < *until
+            })
     }
 
     /// Abandons the message that is being sent.
@@ -316,6 +340,9 @@ impl ReceiverState {
         for notified in self.notified.values_mut() {
             times.extend([&mut notified.since, &mut notified.at]);
         }
+        for (_, (from, until)) in self.site_problems.iter_mut().flatten() {
+            times.extend([from, until]);
+        }
         for incidents in [&mut self.incidents, &mut self.incidents_in_flight] {
             for incident in incidents.iter_mut().flatten() {
                 times.extend([&mut incident.since, &mut incident.notified_at]);
@@ -323,4 +350,15 @@ impl ReceiverState {
         }
         times
     }
+}
+
+/// Returns whether a site in this condition is down, flapping, degraded or on its backup line.
+pub(super) fn is_site_problem(condition: Condition) -> bool {
+    condition.is_site_outage()
+        || matches!(condition, Condition::Flapping | Condition::Slow | Condition::Partly)
+}
+
+/// Returns whether the finished `period` of a site is part of its `ongoing` problem.
+pub(super) fn covers(ongoing: TimedCondition, period: &Change) -> bool {
+    is_site_problem(ongoing.condition) && ongoing.since < period.is.since
 }

@@ -1,9 +1,12 @@
 //! The state of one agent: its connection, its stream of records, and its uplink.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::link_state::{AWAY_AFTER, LinkState};
 use super::origin::{Network, Origin};
+use super::site_alerts::SiteAlerts;
+use crate::base::units::Cidr;
 use crate::manager::board::announced::Announced;
 use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
@@ -12,9 +15,9 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
-use crate::model::config::{AgentNames, BUILT_IN, Catalogue, Matcher};
+use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
 use crate::model::record::{Body, Record, SkipReason};
-use crate::model::{Epoch, Name, Wall};
+use crate::model::{Epoch, Name, Versioned, Wall};
 use crate::net::link::protocol::TargetNow;
 
 /// The state of an agent, excluding its results for individual targets.
@@ -44,6 +47,14 @@ pub(in crate::manager::board) struct LiveAgent {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
+    /// The shortest outage that is announced.
+    pub outage_after: Duration,
+    /// The networks of the main line over time.
+    pub main_line: Versioned<Vec<Cidr>>,
+    pub note: Option<String>,
+    pub site: SiteAlerts,
+    /// The time until which the announced problem is kept from the alert receivers.
+    pub held_until: Option<Wall>,
 }
 
 impl LiveAgent {
@@ -51,9 +62,13 @@ impl LiveAgent {
     pub(super) fn reconfigure(
         &mut self,
         no: AgentNo,
+        entry: &FleetAgent,
         groups: Vec<Name>,
         catalogue: &Arc<Catalogue>,
     ) {
+        self.outage_after = entry.outage_after.unwrap_or_default();
+        self.main_line = catalogue.main_line(&self.name);
+        self.note.clone_from(&entry.note);
         self.no = no;
         self.groups = groups;
         self.router.set_anchors(catalogue, &self.name);
@@ -160,7 +175,7 @@ impl LiveAgent {
         let change =
             self.announced.update(Subject::Agent(self.name.clone()), self.condition(now))?;
         let was = change.was.condition;
-        if matches!(was, Condition::Away | Condition::UplinkDown) && !self.announced.is(was) {
+        if was.is_site_outage() && !self.announced.is(was) {
             self.resumed_at = now;
         }
         Some(change)
@@ -182,6 +197,26 @@ impl LiveAgent {
             }
             None => Condition::Fine.since(link.since),
         })
+    }
+
+    /// Returns the condition that alert receivers see, or `None` while it is unknown or held back.
+    ///
+    /// Flapping hides the single outages, but not a problem that needs somebody's attention.
+    pub fn alert_condition(&self) -> Option<TimedCondition> {
+        let announced = self.announced.0?;
+        let is_held = self.held_until.is_some();
+        match self.site.flapping_since {
+            Some(since) if is_held || announced.condition != Condition::Trouble => {
+                Some(Condition::Flapping.since(since))
+            }
+            _ if announced.is_fine() => Some(self.site.stable(announced)),
+            _ => (!is_held).then_some(announced),
+        }
+    }
+
+    /// Returns whether the agent's only problem is that no name server responds.
+    pub(super) fn has_only_unresolved_names(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.unresolved > 0 && link.problems().count() == 1)
     }
 
     /// Returns whether the manager is still waiting for results from a reconnected agent. This is
@@ -233,6 +268,7 @@ impl LiveAgent {
         step.shift(&mut self.uplink_down);
         step.shift(&mut self.result_at);
         step.shift([&mut self.resumed_at]);
+        self.site.shift_times(step);
     }
 
     /// Returns a function that converts the agent's timestamps to the manager's clock, capped at

@@ -1,28 +1,34 @@
 //! The agents: their connections, the records that they deliver, and their sites.
 
 mod guesses;
+mod holds;
 mod link_state;
 mod live_agent;
 mod origin;
 mod site;
+mod site_alerts;
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::ops::Index;
 use std::sync::Arc;
 
 use super::announced::Announced;
 use super::clock_step::ClockStep;
 use super::rows::Rows;
+use super::saved::SavedSite;
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
+use crate::manager::evaluate::site::{CurrentLine, SiteTimeline};
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition};
-use crate::model::config::{Catalogue, Fleet, FleetAgent};
+use crate::model::config::{Catalogue, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::{Epoch, Name, Wall};
 use crate::net::link::protocol::TargetNow;
 
 use guesses::Guesses;
+use holds::OwnSite;
 pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(super) use live_agent::LiveAgent;
@@ -61,9 +67,10 @@ impl Agents {
         let mut old: HashMap<&Name, LiveAgent> =
             old_names.iter().zip(self.agents.drain(..)).collect();
         self.indexes.clear();
-        for (no, FleetAgent { name, .. }) in (0..).map(AgentNo).zip(&fleet.agents) {
+        for (no, entry) in (0..).map(AgentNo).zip(&fleet.agents) {
+            let name = &entry.name;
             let mut agent = old.remove(name).unwrap_or_else(|| LiveAgent::new(name.clone()));
-            agent.reconfigure(no, fleet.groups_of(name), catalogue);
+            agent.reconfigure(no, entry, fleet.groups_of(name), catalogue);
             self.agents.push(agent);
             self.indexes.insert(name.clone(), no);
         }
@@ -149,6 +156,9 @@ impl Agents {
             }
         }
         agent.has_delivered &= link.connected;
+        if agent.link.as_ref().is_none_or(|old| old.connected != link.connected) {
+            self.sites.mark_dirty(index);
+        }
         agent.link = Some(link);
         agent.update_uplink(rows);
         notice
@@ -158,7 +168,74 @@ impl Agents {
     /// log if that reveals the cause of a past disconnection.
     pub fn evaluate(&mut self, rows: &Rows, agent: AgentNo, now: Wall) -> Option<String> {
         self.agents[agent].update_uplink(rows);
-        self.sites.review_absence(&self.agents, rows, agent, now)
+        let notice = self.sites.review_absence(&self.agents, rows, agent, now);
+        self.update_site(rows, agent, now);
+        notice
+    }
+
+    /// Rebuilds the timeline of an agent's site if it has new input.
+    pub fn update_site(&mut self, rows: &Rows, agent: AgentNo, now: Wall) {
+        self.sites.update_timeline(&self.agents, rows, agent, now);
+    }
+
+    /// Passes new outages of the agents' networks on to the timelines of their targets.
+    pub fn update_faults(&mut self, rows: &mut Rows, now: Wall) {
+        self.sites.update_faults(rows, now);
+    }
+
+    /// Evaluates the sites after their agents' conditions have been announced, and returns the
+    /// further changes to announce. `next_no` numbers the finished periods.
+    pub fn evaluate_sites(
+        &mut self,
+        rows: &Rows,
+        next_no: &mut dyn FnMut() -> u64,
+        now: Wall,
+    ) -> Vec<Change> {
+        let own = OwnSite::new(&self.agents, rows, self.sites.woke_at(), now);
+        let mut changes = Vec::new();
+        for index in self.all() {
+            let agent = &mut self.agents[index];
+            let mut alerts = std::mem::take(&mut agent.site);
+            changes.extend(alerts.evaluate(&self.sites.current(agent, index, now), next_no, now));
+            agent.site = alerts;
+            agent.held_until = holds::held_until(agent, &own, now);
+        }
+        changes
+    }
+
+    /// Returns the time until which no site needs to be evaluated without new input, or `None` if
+    /// one does now.
+    pub fn idle_until(&self) -> Option<Wall> {
+        if self.sites.has_dirty() || self.iter().any(|agent| agent.site.is_unsettled()) {
+            return None;
+        }
+        Some(self.iter().filter_map(|agent| agent.held_until).min().unwrap_or(Wall::LAST))
+    }
+
+    /// Returns the recent history of an agent's site, as of the last evaluation.
+    pub fn site_timeline(&self, agent: AgentNo) -> &SiteTimeline {
+        self.sites.timeline(agent)
+    }
+
+    pub fn line(&self, agent: AgentNo, now: Wall) -> CurrentLine {
+        self.sites.line(&self.agents[agent], agent, now)
+    }
+
+    /// Returns an agent's own address in its LAN, if it has recorded one.
+    pub fn lan_address(&self, agent: AgentNo) -> Option<IpAddr> {
+        self.sites.lan_address(agent)
+    }
+
+    pub fn saved_sites(&self) -> Vec<SavedSite> {
+        self.iter().map(|agent| agent.site.save(&agent.name)).collect()
+    }
+
+    pub fn restore_sites(&mut self, sites: &[SavedSite]) {
+        for saved in sites {
+            if let Some(agent) = self.find(&saved.agent) {
+                self.agents[agent].site.restore(saved);
+            }
+        }
     }
 
     /// Returns the change to announce for an agent, if any.
@@ -193,17 +270,6 @@ impl Agents {
 
     pub fn take_unexplained_absence(&mut self, agent: AgentNo) -> Option<Span> {
         self.sites.take_unexplained_absence(agent)
-    }
-
-    /// Describes the cause of the outage that `change` ends, if it is known.
-    pub fn describe_site_outage(
-        &self,
-        rows: &Rows,
-        agent: AgentNo,
-        change: &Change,
-        now: Wall,
-    ) -> Option<String> {
-        self.sites.view(&self.agents, rows).describe_site_outage(agent, change, now)
     }
 
     pub fn update_mutes(&mut self, muted: &Muted<'_>) {

@@ -10,32 +10,37 @@
 //! by checking what happened to the other agents at the time.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::link_state::LinkState;
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
+use super::site_alerts::SiteNow;
 use crate::base::units::AddressScope;
 use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Absence, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteRecords,
-    SiteTimeline, describe_evidence,
+    Absence, CurrentLine, LineLink, LineState, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause,
+    SiteContext, SiteOutage, SiteRecords, SiteTimeline, describe_evidence, network_faults,
 };
-use crate::model::alert::{Change, Condition};
+use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
-use crate::model::record::Record;
+use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Name, PathEvidence, Wall};
 
 /// The longest time to delay announcing a reconnection. The delay gives the agent's backlog of
 /// records a chance to reveal why it was disconnected.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
 /// Maximum length of each list in the recent history of an agent's location: restarts, network
-/// faults and disconnections.
-const RECENT_MAX: usize = 16;
+/// faults and disconnections. It far exceeds the number of outages that a row remembers, because an
+/// outage behind the line would be blamed on its target once the line's outage is forgotten.
+const RECENT_MAX: usize = 256;
+/// How often a site's timeline is rebuilt without new input, because its evidence ages.
+const REBUILD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The recent history of one agent's site (its host and network): restarts, network faults and
 /// disconnections.
@@ -51,6 +56,14 @@ struct LiveSite {
     /// The latest disconnection that was classified as an unexplained outage at the agent's
     /// location. It is kept here until it is saved in the agent's state file.
     unsaved: Option<Span>,
+    /// The outages and other periods that can be announced.
+    timeline: SiteTimeline,
+    /// When `timeline` was built, or `None` if there is new input for it.
+    built_at: Option<Wall>,
+    /// Whether the rows know the current outages of the agent's network.
+    has_passed_faults: bool,
+    /// The outages of the agent's anchors that `timeline` includes.
+    anchors_down: Vec<Span>,
 }
 
 /// The recent history of each agent's site.
@@ -68,14 +81,116 @@ impl Sites {
         let mut sites: HashMap<&Name, LiveSite> = old.iter().zip(self.sites.drain(..)).collect();
         self.sites =
             new.iter().map(|agent| sites.remove(&agent.name).unwrap_or_default()).collect();
+        for site in &mut self.sites {
+            site.built_at = None;
+        }
+    }
+
+    pub fn mark_dirty(&mut self, index: AgentNo) {
+        self.sites[index].built_at = None;
+    }
+
+    pub fn has_dirty(&self) -> bool {
+        self.sites.iter().any(|site| site.built_at.is_none())
+    }
+
+    /// Passes the network faults of each site that has new input on to `rows`.
+    pub fn update_faults(&mut self, rows: &mut Rows, now: Wall) {
+        for (index, site) in (0..).map(AgentNo).zip(&mut self.sites) {
+            site.built_at.take_if(|at| now.since(*at) >= REBUILD_INTERVAL);
+            if site.built_at.is_none() || !site.has_passed_faults {
+                rows.set_faults(index, network_faults(&[&site.records], now));
+                site.has_passed_faults = true;
+            }
+        }
+    }
+
+    /// Rebuilds a site's timeline if it has new input.
+    pub fn update_timeline(
+        &mut self,
+        agents: &[LiveAgent],
+        rows: &Rows,
+        index: AgentNo,
+        now: Wall,
+    ) {
+        let mut context = SiteContext::default();
+        rows.timelines().add_anchors(rows.layout(), index, &mut context);
+        if self.sites[index].built_at.is_some()
+            && self.sites[index].anchors_down == context.anchors_down
+        {
+            return;
+        }
+        let mut timeline = self.view(agents, rows).site_timeline(index, now);
+        let site = &mut self.sites[index];
+        if agents[index.0].name.as_str() == BUILT_IN {
+            timeline.forget_own_stops(&site.records);
+        }
+        site.timeline = timeline;
+        site.built_at = Some(now);
+        site.has_passed_faults = false;
+        site.anchors_down = context.anchors_down;
+    }
+
+    pub fn timeline(&self, index: AgentNo) -> &SiteTimeline {
+        &self.sites[index].timeline
+    }
+
+    /// Collects what is known about the site of `agent`, whose index is `index`.
+    pub fn current<'a>(&'a self, agent: &'a LiveAgent, index: AgentNo, now: Wall) -> SiteNow<'a> {
+        let site = &self.sites[index];
+        let line = self.line(agent, index, now);
+        let has_caught_up =
+            agent.connected_link().is_some_and(|link| has_caught_up(agent, link, now));
+        let is_out = agent.announced.0.is_none_or(|timed| timed.condition.is_site_outage());
+        SiteNow {
+            name: &agent.name,
+            timeline: &site.timeline,
+            announced: agent.announced,
+            is_current: has_caught_up
+                && !is_out
+                && site.lost_at.is_none()
+                && agent.uplink_down.is_none(),
+            recorded_until: site.records.recorded_until(),
+            degraded_since: line.since.filter(|_| line.state == LineState::Degraded),
+            is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
+            is_muted: agent.muted.is_some(),
+            outage_after: agent.outage_after,
+        }
+    }
+
+    pub fn line(&self, agent: &LiveAgent, index: AgentNo, now: Wall) -> CurrentLine {
+        let link = agent.link.as_ref();
+        let mut status = link.and_then(|link| link.line);
+        if let Some(quality) = status.as_mut().and_then(|status| status.quality.as_mut()) {
+            quality.degraded = quality.degraded.map(agent.clock(now));
+        }
+        let link = LineLink {
+            is_connected: agent.connected_link().is_some(),
+            offline_since: agent.uplink_down,
+            is_lan_down: link.and_then(|link| link.path).is_some_and(|path| path.lan.is_some()),
+            status,
+            origin: agent.origin().and_then(Origin::public_address),
+        };
+        CurrentLine::new(&self.sites[index].records.line, link, &agent.main_line.now, now)
+    }
+
+    pub fn lan_address(&self, index: AgentNo) -> Option<IpAddr> {
+        self.sites[index].records.line.last_addresses(ONGOING).lan
+    }
+
+    pub fn woke_at(&self) -> Wall {
+        self.woke_at
     }
 
     /// Updates a site from one of its agent's records. `at` is the record's time on the manager's
     /// clock.
     pub fn apply_record(&mut self, index: AgentNo, epoch: Epoch, record: &Record, at: Wall) {
-        let records = &mut self.sites[index].records;
-        records.apply(epoch, record, at);
-        records.keep_latest(RECENT_MAX);
+        let site = &mut self.sites[index];
+        site.records.apply(epoch, record, at);
+        site.records.keep_latest(RECENT_MAX);
+        if !matches!(record.body, Body::Result(_)) {
+            site.built_at = None;
+        }
     }
 
     /// Records that an agent has disconnected, and was last heard from at `last_contact`.
@@ -89,7 +204,12 @@ impl Sites {
 
     pub fn shift_times(&mut self, step: ClockStep) {
         step.shift([&mut self.woke_at]);
-        step.shift(self.sites.iter_mut().flat_map(|site| &mut site.lost_at));
+        for site in &mut self.sites {
+            step.shift(&mut site.lost_at);
+            step.shift(site.records.times_mut());
+            step.shift(site.absences.iter_mut().flat_map(|absence| absence.span.times_mut()));
+            site.built_at = None;
+        }
     }
 
     /// Returns the agent's latest disconnection, if it is assumed to be an outage of its site that
@@ -119,6 +239,7 @@ impl Sites {
 
         let site = &mut self.sites[index];
         site.lost_at = None;
+        site.built_at = None;
         site.absences.push(Absence { span, follows_contact: true, is_unexplained });
         site.absences.drain(..site.absences.len().saturating_sub(RECENT_MAX));
         if is_unexplained {
@@ -267,37 +388,17 @@ impl SitesView<'_> {
 
     fn site_timeline(&self, index: AgentNo, now: Wall) -> SiteTimeline {
         let agent = &self.agents[index.0];
-        let mut context =
-            SiteContext { absences: self.site(index).absences.clone(), ..SiteContext::default() };
+        let mut context = SiteContext {
+            absences: self.site(index).absences.clone(),
+            main_line: agent.main_line.clone(),
+            ..SiteContext::default()
+        };
         if let Some((from, link)) = self.site(index).lost_at.zip(agent.connected_link()) {
             let span = Span { from, until: link.since };
             context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
         }
         self.rows.timelines().add_anchors(self.rows.layout(), index, &mut context);
         SiteTimeline::new(&[&self.site(index).records], &context, now)
-    }
-
-    /// Describes what caused an agent to disconnect or to lose its network, or returns `None` if no
-    /// cause is known.
-    ///
-    /// `change` is the agent's recovery. The cause is taken from the outages that were recorded at
-    /// the agent's location while the problem lasted.
-    pub fn describe_site_outage(
-        &self,
-        index: AgentNo,
-        change: &Change,
-        now: Wall,
-    ) -> Option<String> {
-        let span = Span { from: change.was.since, until: change.is.since };
-        let mut outages = self.site_outages(index, span, now);
-        if change.was.condition == Condition::UplinkDown {
-            // The message already says that the network was down, so add a cause only if the agent
-            // measured it rather than guessed it.
-            outages.retain(|outage| {
-                outage.evidence.is_some_and(|evidence| evidence != PathEvidence::Guess)
-            });
-        }
-        describe_causes(&outages)
     }
 }
 

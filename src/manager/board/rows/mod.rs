@@ -12,11 +12,12 @@ use std::ops::Index;
 use std::time::Duration;
 
 use super::clock_step::ClockStep;
+use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
-use crate::manager::evaluate::record_router::RecordRouter;
+use crate::manager::evaluate::record_router::{RecordRouter, without_excuse};
 use crate::model::alert::Condition;
 use crate::model::config::{Catalogue, Fleet, FleetAgent, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
@@ -115,6 +116,7 @@ impl Rows {
             |row| layout.targets[layout.target_of(row)].host,
             &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
                 let row = &mut self.rows[row_no];
+                let row_record = without_excuse(row_record, sample, &row.timeline.rules, at);
                 row.apply_record(at.min(now), row_record);
                 if let Some(sample) = sample {
                     row.apply_sample(sample);
@@ -163,6 +165,11 @@ impl Rows {
             timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
             timeline.restore(state.verdict, state.since);
         });
+    }
+
+    /// Replaces the outages of an agent's LAN and line, which excuse the targets behind them.
+    pub fn set_faults(&mut self, agent: AgentNo, faults: NetworkFaults) {
+        self.timelines.set_faults(&self.layout, agent, faults);
     }
 
     pub fn shift_times(&mut self, step: ClockStep) {

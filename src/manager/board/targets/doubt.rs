@@ -6,13 +6,15 @@
 
 use std::time::Duration;
 
-use crate::manager::board::agents::Agents;
+use crate::base::units::AddressScope;
+use crate::manager::board::agents::{Agents, Origin};
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::quorum::target_state;
 use crate::model::Wall;
 use crate::model::alert::Condition;
+use crate::model::maintenance::Span;
 
 /// Maximum delay before a target's outage is announced. The announcement is delayed while the real
 /// cause might be the agent's uplink or one of the target's dependencies.
@@ -37,8 +39,17 @@ impl Evidence<'_> {
     /// That is the case while a first report is missing, and for at most [`DOUBT_MAX`] while it is
     /// uncertain whether the target itself is at fault.
     pub(super) fn is_in_doubt(&self, target: TargetNo, held_for: Duration, now: Wall) -> bool {
+        let latest = self.rows.timelines().target(target).latest();
         self.waits_for_report(target, now)
+            || latest.is_some_and(|(_, from)| self.is_power_cut(target, Span { from, until: now }))
             || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
+    }
+
+    /// Returns whether a power cut explains an outage during `span`, because it hit every site that
+    /// probes the target. The site's alert then covers the devices that are slower to start.
+    pub(super) fn is_power_cut(&self, target: TargetNo, span: Span) -> bool {
+        let layout = self.rows.layout();
+        layout.rows_of(target).all(|row| self.agents[layout.agents[row]].site.is_power_cut(span))
     }
 
     /// Returns whether a manager that started at `started_at` is still waiting for some agent's
@@ -110,6 +121,34 @@ impl Evidence<'_> {
         let mut parents = self.rows.layout().parents(target);
         self.may_be_down(anchors.iter().copied(), since)
             || parents.any(|parent| self.may_be_down(self.rows.layout().rows_of(parent), since))
+            || since.is_some_and(|since| self.may_be_the_site(row, since))
+    }
+
+    /// Returns whether an outage of the agent's site that is not known yet may explain the failures
+    /// of `row` since the time `since`.
+    fn may_be_the_site(&self, row: RowNo, since: Wall) -> bool {
+        let layout = self.rows.layout();
+        let index = layout.agents[row];
+        let agent = &self.agents[index];
+        let is_behind = agent.awaited_record.is_some();
+        if is_behind && agent.announced.is(Condition::Away) && agent.connected_link().is_some() {
+            return true;
+        }
+        let own_address = self.agents.lan_address(index);
+        if !layout.anchors[index].is_empty()
+            || !self.rows.timelines().needs_line(layout, row, own_address, since)
+        {
+            return false;
+        }
+        // Current results from beyond the manager's network show that the line works.
+        if is_behind || agent.origin().is_some_and(Origin::is_outside) {
+            return is_behind;
+        }
+        let rows = self.rows.of_agent(index);
+        let public = rows.filter(|other| {
+            *other != row && self.rows[*other].scope() == Some(AddressScope::Public)
+        });
+        self.may_be_down(public, Some(since))
     }
 
     /// Returns the targets that test an agent's uplink, as agent-target pairs. The agent is the one

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use super::doubt::Evidence;
 use super::gaps::Gaps;
-use super::outages::FinishedOutages;
 use super::partial_outage::PartialOutage;
 use crate::manager::board::announced::Announced;
 use crate::manager::board::clock_step::ClockStep;
+use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::Rows;
 use crate::manager::board::saved::FinishedOutage;
 use crate::manager::evaluate::certificate::{latest_warning, next_warning};
@@ -289,7 +289,11 @@ impl LiveTarget {
         // notification would have been sent.
         let last_moment = until.before(Duration::from_millis(1));
         let is_muted = round.muted.cause(rows.name_and_group(target), last_moment).is_some();
-        if is_muted || self.is_suppressed(rows.timelines().target(target), &outage) {
+        let was_announced =
+            self.announced.since(Condition::Down).is_some_and(|since| since < until);
+        let is_power_cut = !was_announced && round.evidence.is_power_cut(target, outage);
+        if is_muted || is_power_cut || self.is_suppressed(rows.timelines().target(target), &outage)
+        {
             self.outages.push(FinishedOutage { no: 0, from, until });
             return None;
         }
@@ -297,8 +301,6 @@ impl LiveTarget {
         *last_outage_no += 1;
         let finished = FinishedOutage { no: *last_outage_no, from, until };
         self.outages.push(finished);
-        let was_announced =
-            self.announced.since(Condition::Down).is_some_and(|since| since < until);
         if was_announced { None } else { Some(self.outage_change(&finished)) }
     }
 

@@ -3,7 +3,6 @@
 mod doubt;
 mod gaps;
 mod live_target;
-mod outages;
 mod partial_outage;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -203,6 +202,12 @@ impl Targets {
     /// Returns the targets whose state is stale or unknown.
     pub fn lost(&self) -> &BTreeSet<TargetNo> {
         &self.lost
+    }
+
+    /// Assigns the next sequence number to a finished outage that is not a target's.
+    pub fn next_outage_no(&mut self) -> u64 {
+        self.last_outage_no += 1;
+        self.last_outage_no
     }
 
     /// Returns the sequence number that was last assigned to a finished outage.

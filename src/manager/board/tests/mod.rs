@@ -415,7 +415,10 @@ fn failures_seen_while_the_uplink_is_down_do_not_count() {
         play.rows(second, "a", "x+");
         play.rows(second, "b", "+.");
     }
-    let back = ["agent a has its uplink again after 1m10s", "db up from b (1 of 2) after 30s"];
+    let back = [
+        "the line of a was down for 1m; agent a has its uplink again",
+        "db up from b (1 of 2) after 30s",
+    ];
     assert_eq!(play.announced(), back);
     play.rows(110, "a", "x+");
     assert_eq!(play.announced(), ["db down from a (1 of 2): connect: timed out"]);
@@ -438,7 +441,10 @@ fn an_uplink_is_down_only_when_all_its_anchors_are_down() {
     assert_eq!(play.announced(), [""; 0]);
     play.rows(900, "a", "xx+ xx+");
     let events = play.announced();
-    assert_eq!(events, ["agent a has its uplink again after 14m20s"]);
+    assert_eq!(
+        events,
+        ["the line of a was down for 30s; agent a has its uplink again after 14m20s"]
+    );
 }
 
 #[test]

@@ -164,7 +164,7 @@ fn a_failing_target_without_a_quorum_is_reported_although_an_agent_is_known_to_b
     scene.run(0..100, &[("a", "+"), ("b", "+")]);
     scene.play.link("b", 100, false);
     scene.run(100..200, &[("a", "+")]);
-    assert_eq!(scene.told(), ["130 agent b away: closed"]);
+    assert_eq!(scene.told(), ["130 agent b away: closed; the other site is fine"]);
     scene.run(200..400, &[("a", "x")]);
     let cause = "its probes fail, but too few agents report to meet down_when";
     assert_eq!(scene.told(), [format!("250 agent a cannot check web: {cause}")]);

@@ -80,7 +80,7 @@ impl Play {
             .after(0)
             .into_iter()
             .map(|event| event.text.clone());
-        events.filter(|text| text.starts_with("agent a ")).collect()
+        events.filter(|text| text.contains("agent a ")).collect()
     }
 }
 
@@ -104,7 +104,7 @@ fn lost_branch(agents: &[&str], host: &str) -> Play {
 }
 
 #[test]
-fn a_return_is_announced_with_its_cause_and_timed_from_the_last_contact() {
+fn a_return_is_announced_with_its_cause_and_its_real_length() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
     play.regain("a", E, 4, Some(PathState::default()));
     play.deliver(E, 110, answer(110), 290);
@@ -115,7 +115,7 @@ fn a_return_is_announced_with_its_cause_and_timed_from_the_last_contact() {
     assert_eq!(
         play.about_agent(),
         [
-            "agent a is back after 3m10s: its line was down (the router answered, the provider did not)"
+            "the line of a was down for 2m58s (the router answered, the provider did not); agent a is back"
         ]
     );
     assert_eq!(play.board.take_unexplained_absence(&name("a")), None);
@@ -123,16 +123,15 @@ fn a_return_is_announced_with_its_cause_and_timed_from_the_last_contact() {
 
 #[test]
 fn a_restart_is_attributed_to_the_host_or_the_agent() {
-    for (boot, cause) in [
-        ("two", "its host was off or rebooted"),
-        ("one", "the agent was stopped while its host kept running"),
-    ] {
+    for (boot, cause) in
+        [("two", "a lost power or rebooted, and was down"), ("one", "the agent at a was stopped")]
+    {
         let mut play = lost_branch(&["a"], "10.0.0.7");
         play.regain("a", Epoch(2), 3, None);
         play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
         play.deliver(Epoch(2), 288, Body::Clock { boot: boot.into(), up_ms: 9_000 }, 290);
         play.deliver(Epoch(2), 289, answer(289), 290);
-        assert_eq!(play.about_agent(), [format!("agent a is back after 3m10s: {cause}")]);
+        assert_eq!(play.about_agent(), [format!("{cause} for 3m8s; agent a is back")]);
     }
 }
 
@@ -167,7 +166,7 @@ fn an_absence_without_a_recorded_cause_counts_only_if_the_site_is_the_sole_suspe
         let expected = is_outage.then_some(Span { from: at(100), until: at(290) });
         assert_eq!(play.board.take_unexplained_absence(&name("a")), expected, "{what}");
         let text = if is_outage {
-            "agent a is back after 3m10s: the cause is unknown"
+            "a was down for 3m10s, for an unknown reason; agent a is back"
         } else {
             "agent a connected after 3m10s"
         };
@@ -180,7 +179,10 @@ fn an_agent_that_neither_delivered_nor_probed_was_down() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
     play.regain("a", E, 1, Some(PathState::default()));
     play.deliver(E, 289, answer(289), 290);
-    assert_eq!(play.about_agent(), ["agent a is back after 3m10s: the cause is unknown"]);
+    assert_eq!(
+        play.about_agent(),
+        ["a was down for 3m10s, for an unknown reason; agent a is back"]
+    );
 }
 
 #[test]
@@ -197,7 +199,7 @@ fn a_connected_agent_names_the_part_of_its_network_that_is_down() {
         play.about_agent(),
         [
             format!("agent a lost its network: its line is down {evidence}; no answer from web"),
-            format!("agent a has its network again after 40s: its line was down {evidence}"),
+            format!("the line of a was down for 40s {evidence}; agent a has its network again"),
         ]
     );
 }

@@ -13,7 +13,7 @@ use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::units::Cidr;
 use crate::manager::evaluate::timeline::keep_latest;
-use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality};
+use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 use crate::model::{Versioned, Wall, millis};
@@ -37,6 +37,81 @@ words! {
         Down = "down",
         /// The agent is disconnected, its LAN is down, or it knows no public address to measure.
         Unknown = "unknown",
+    }
+}
+
+/// A site's line as it is now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct CurrentLine {
+    pub state: LineState,
+    /// When the line went down or degraded. It is `None` in the other states.
+    pub since: Option<Wall>,
+    /// The quality of the last few minutes, which is empty while the agent is disconnected.
+    pub quality: QualitySummary,
+    /// The last known addresses, even if the agent is disconnected.
+    pub provider: Option<IpAddr>,
+    pub public_address: Option<IpAddr>,
+    /// Whether the site is on its backup line, or `None` if that is unknown.
+    pub is_backup: Option<bool>,
+    /// Whether the line is unknown because the agent has no public address to measure.
+    pub needs_public_target: bool,
+    /// Whether the agent's `ping` can't trace paths.
+    pub cannot_trace: bool,
+}
+
+/// What the connection to an agent shows about its line.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct LineLink {
+    pub is_connected: bool,
+    /// When the agent lost its network, while that lasts.
+    pub offline_since: Option<Wall>,
+    pub is_lan_down: bool,
+    /// The agent's latest keepalive, with times on the manager's clock. Older agents send none.
+    pub status: Option<LineStatus>,
+    /// The public address from which the agent last connected.
+    pub origin: Option<IpAddr>,
+}
+
+impl CurrentLine {
+    /// Gives the verdict on a line, from the agent's records and its connection.
+    pub fn new(
+        records: &LineRecords,
+        link: LineLink,
+        main_line: &[Cidr],
+        now: Wall,
+    ) -> CurrentLine {
+        let status = link.status.filter(|_| link.is_connected);
+        let unfinished = status.and_then(|status| status.quality);
+        let recorded = records.degraded(now).pop().filter(|span| span.until == ONGOING);
+        let degraded_since =
+            recorded.map(|span| span.from).or(unfinished.and_then(|quality| quality.degraded));
+        let (state, since) = match link.offline_since {
+            _ if !link.is_connected || link.is_lan_down => (LineState::Unknown, None),
+            Some(since) => (LineState::Down, Some(since)),
+            None if unfinished.is_none() => (LineState::Unknown, None),
+            None if degraded_since.is_some() => (LineState::Degraded, degraded_since),
+            None => (LineState::Up, None),
+        };
+
+        let recorded = records.addresses.last().map(|(_, addresses)| *addresses);
+        let addresses = link.status.map(|status| status.addresses).or(recorded);
+        let addresses =
+            addresses.unwrap_or(LineAddresses { public: link.origin, ..LineAddresses::default() });
+        CurrentLine {
+            state,
+            since,
+            quality: match unfinished {
+                Some(_) => records.current_quality(unfinished, now),
+                None => QualitySummary::default(),
+            },
+            provider: addresses.provider,
+            public_address: addresses.public,
+            is_backup: is_backup(main_line, &addresses),
+            needs_public_target: status.is_some()
+                && unfinished.is_none()
+                && link.offline_since.is_none(),
+            cannot_trace: status.is_some_and(|status| status.cannot_trace),
+        }
     }
 }
 
@@ -158,11 +233,44 @@ pub(crate) fn describe_trace(hops: &[Hop]) -> Option<String> {
     Some(format!("the path ends after hop {hop}, {address}"))
 }
 
+/// The packet loss that was measured in a degraded period.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PeriodLoss {
+    pub from: Wall,
+    pub until: Wall,
+    /// The measured time, and that time multiplied by the share of lost packets.
+    measured_ms: u64,
+    lost_ms: u64,
+}
+
+object_fields!(PeriodLoss: from, until, measured_ms, lost_ms);
+
+impl PeriodLoss {
+    pub fn span(&self) -> Span {
+        Span { from: self.from, until: self.until }
+    }
+
+    pub fn loss(&self) -> Ratio {
+        Ratio(self.lost_ms, self.measured_ms)
+    }
+
+    fn add(&mut self, quality: &LineQuality, at: Wall) {
+        let mut summary = QualitySummary::default();
+        summary.add(quality);
+        let Ratio(lost_ms, measured_ms) = summary.confirmed;
+        self.lost_ms += lost_ms;
+        self.measured_ms += measured_ms;
+        self.until = self.until.max(at);
+    }
+}
+
 /// What an agent's records show about its line, apart from outages.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LineRecords {
     /// The degraded periods, oldest first. The last may end at [`ONGOING`].
     degraded: Vec<Span>,
+    /// The loss in each of the degraded periods.
+    pub(super) losses: Vec<PeriodLoss>,
     /// The site's addresses after each change, oldest first.
     pub addresses: Vec<(Wall, LineAddresses)>,
     /// The traces that were made because the line failed or degraded.
@@ -200,6 +308,7 @@ impl LineRecords {
         if let Some(gap_from) = gap_from {
             self.end_degraded(gap_from);
         }
+        let was_degraded = self.degraded_since().is_some();
         match quality.degraded {
             Some(since) if self.degraded_since().is_none() => {
                 let mut from = since.offset_by(offset_ms);
@@ -207,12 +316,17 @@ impl LineRecords {
                     from = from.max(at.before(Duration::from_millis(quality.ms)));
                 }
                 let earliest = self.degraded.last().map_or(from, |last| last.until.offset_by(1));
-                self.degraded.push(Span { from: from.min(at).max(earliest), until: ONGOING });
+                self.begin_degraded(from.min(at).max(earliest));
                 self.restarted_at = None;
             }
             Some(_) => self.restarted_at = None,
             None if self.restarted_at.is_some_and(|start| at.since(start) < CONFIRMED_WITHIN) => {}
             None => self.end_degraded(at),
+        }
+        if was_degraded || quality.degraded.is_some() {
+            if let Some(loss) = self.losses.last_mut() {
+                loss.add(quality, at);
+            }
         }
 
         self.recent.push_back((at, *quality));
@@ -228,6 +342,16 @@ impl LineRecords {
 
     fn degraded_since(&self) -> Option<Wall> {
         self.degraded.last().filter(|span| span.until == ONGOING).map(|span| span.from)
+    }
+
+    /// Starts a degraded period. Its loss includes the records from before it was detected.
+    fn begin_degraded(&mut self, from: Wall) {
+        self.degraded.push(Span { from, until: ONGOING });
+        let mut loss = PeriodLoss { from, until: from, measured_ms: 0, lost_ms: 0 };
+        for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
+            loss.add(quality, *at);
+        }
+        self.losses.push(loss);
     }
 
     fn end_degraded(&mut self, at: Wall) {
@@ -249,12 +373,9 @@ impl LineRecords {
 
     /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
     /// is degraded, the time before the loss began is left out.
-    pub(super) fn current_quality(
-        &self,
-        unfinished: Option<LineQuality>,
-        now: Wall,
-    ) -> QualitySummary {
-        let from = now.before(RECENT).max(self.degraded_since().unwrap_or_default());
+    fn current_quality(&self, unfinished: Option<LineQuality>, now: Wall) -> QualitySummary {
+        let degraded_since = self.degraded_since().or(unfinished.and_then(|last| last.degraded));
+        let from = now.before(RECENT).max(degraded_since.unwrap_or_default());
         let recorded = self.recent.iter().filter(|(at, _)| *at > from);
         let mut summary = QualitySummary::default();
         for quality in recorded.map(|(_, quality)| quality).chain(&unfinished) {
@@ -273,8 +394,20 @@ impl LineRecords {
         }
     }
 
+    pub(super) fn times_mut(&mut self) -> Vec<&mut Wall> {
+        let mut times: Vec<&mut Wall> =
+            self.degraded.iter_mut().flat_map(Span::times_mut).collect();
+        times.extend(self.addresses.iter_mut().map(|(at, _)| at));
+        times.extend(self.traces.iter_mut().map(|trace| &mut trace.at));
+        times.extend(self.recent.iter_mut().map(|(at, _)| at));
+        times.extend(self.losses.iter_mut().flat_map(|loss| [&mut loss.from, &mut loss.until]));
+        times.extend(&mut self.restarted_at);
+        times
+    }
+
     pub(super) fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.degraded, limit);
+        keep_latest(&mut self.losses, limit);
         keep_latest(&mut self.addresses, limit);
         keep_latest(&mut self.traces, limit);
     }
@@ -310,7 +443,7 @@ pub(super) fn backup_periods<'l>(
 
 /// Returns whether a site with these addresses is on its backup line, or `None` if none of them is
 /// in an IP family that `main_line` lists.
-pub(crate) fn is_backup(main_line: &[Cidr], addresses: &LineAddresses) -> Option<bool> {
+fn is_backup(main_line: &[Cidr], addresses: &LineAddresses) -> Option<bool> {
     let mut known: Vec<IpAddr> = addresses.provider.into_iter().chain(addresses.public).collect();
     known.retain(|ip| main_line.iter().any(|net| net.is_ipv6() == ip.to_canonical().is_ipv6()));
     if known.is_empty() {
@@ -384,6 +517,19 @@ mod tests {
     }
 
     #[test]
+    fn the_loss_of_a_degraded_period_includes_the_time_before_it_was_detected() {
+        let mut records = LineRecords::default();
+        let since = Some(minute(1));
+        for (number, lost, degraded) in
+            [(1, 9, None), (2, 4, None), (3, 2, since), (4, 0, None), (5, 9, None)]
+        {
+            let quality = LineQuality { degraded, ..quality(10, lost) };
+            records.apply(&LineEvidence::Quality(quality), minute(number), 0);
+        }
+        assert_eq!(records.losses[0].loss().hundredths(), Some(2_000));
+    }
+
+    #[test]
     fn loss_is_weighted_by_time_and_prefers_confirmed_figures() {
         let mut summary = QualitySummary::default();
         summary.add(&LineQuality { unconfirmed: true, ..quality(10, 9) });
@@ -402,6 +548,35 @@ mod tests {
         }
         let summary = records.current_quality(Some(quality(10, 2)), minute(10));
         assert_eq!(summary.loss().hundredths(), Some(1_000));
+    }
+
+    #[test]
+    fn the_state_of_a_line_takes_a_connection_and_a_public_address() {
+        let status = |quality| Some(LineStatus { quality, ..LineStatus::default() });
+        let up = LineLink {
+            is_connected: true,
+            status: status(Some(quality(6, 0))),
+            ..LineLink::default()
+        };
+        let lossy = LineQuality { degraded: Some(minute(1)), ..quality(60, 20) };
+        let down = LineLink { offline_since: Some(minute(1)), ..up };
+        for (link, state, needs_public_target) in [
+            (up, LineState::Up, false),
+            (LineLink { status: status(Some(lossy)), ..up }, LineState::Degraded, false),
+            (down, LineState::Down, false),
+            (LineLink { status: None, ..down }, LineState::Down, false),
+            (LineLink { is_lan_down: true, ..down }, LineState::Unknown, false),
+            (LineLink { is_connected: false, ..up }, LineState::Unknown, false),
+            (LineLink { status: None, ..up }, LineState::Unknown, false),
+            (LineLink { status: status(None), ..up }, LineState::Unknown, true),
+        ] {
+            let line = CurrentLine::new(&LineRecords::default(), link, &[], minute(2));
+            assert_eq!(
+                (line.state, line.needs_public_target),
+                (state, needs_public_target),
+                "{link:?}"
+            );
+        }
     }
 
     #[test]

@@ -34,7 +34,8 @@ use crate::model::stats::Spans;
 use crate::model::{PathEvidence, Versioned, Wall};
 
 pub(crate) use line::{
-    DatedTrace, LineState, QualitySummary, describe_trace, is_backup, trace_during,
+    CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss, QualitySummary, describe_trace,
+    trace_during,
 };
 pub(crate) use records::{SiteRecords, network_faults};
 
@@ -90,7 +91,7 @@ impl SiteOutage {
         Some(SiteOutage { from, until, ..*self })
     }
 
-    fn length(&self) -> Duration {
+    pub fn length(&self) -> Duration {
         self.until.since(self.from)
     }
 
@@ -172,6 +173,7 @@ pub(crate) struct SiteTimeline {
     pub outages: Vec<SiteOutage>,
     /// The periods in which the line was degraded, sorted and disjoint.
     pub degraded: Vec<Span>,
+    pub losses: Vec<PeriodLoss>,
     /// The periods on the backup line, sorted and disjoint.
     pub backup: Vec<Span>,
     /// The traces that were made because the line failed or degraded.
@@ -221,6 +223,7 @@ impl SiteTimeline {
             running,
             outages: absorb_short(resolve_overlaps(outages)),
             degraded: Spans::new(degraded.collect()).into(),
+            losses: lines.clone().flat_map(|line| line.losses.iter().copied()).collect(),
             backup: line::backup_periods(lines.clone(), &context.main_line),
             traces: lines.flat_map(|line| line.traces.iter().cloned()).collect(),
         }
@@ -241,6 +244,20 @@ impl SiteTimeline {
             max_gap = if outage.cause == SiteCause::Host { SIGNIFICANT } else { Duration::ZERO };
         }
         incidents
+    }
+
+    /// Removes the outages that only show that the manager was stopped or asleep. This timeline must
+    /// be that of the built-in agent, whose records are `records`.
+    pub fn forget_own_stops(&mut self, records: &SiteRecords) {
+        let pauses = Vec::from(records.pauses());
+        let mut kept = Vec::new();
+        for outage in &self.outages {
+            if !matches!(outage.cause, SiteCause::Agent | SiteCause::Unknown) {
+                let parts = subtract(outage.span(), &pauses);
+                kept.extend(parts.into_iter().filter_map(|part| outage.within(part)));
+            }
+        }
+        self.outages = kept;
     }
 
     /// Returns when the LAN or the internet connection went down, or `None` if neither is down now.
@@ -264,6 +281,7 @@ impl SiteTimeline {
             running: restrict(self.running),
             outages,
             degraded: restrict(self.degraded),
+            losses: self.losses.into_iter().filter(|loss| periods.covers(loss.span())).collect(),
             backup: restrict(self.backup),
             traces: self.traces.into_iter().filter(|trace| periods.contains(trace.at)).collect(),
         }
@@ -282,12 +300,15 @@ impl SiteTimeline {
         let mut outages = self.outages_within(before);
         outages.extend(later.outages_within(after));
         merge_same_cause(&mut outages);
+        let losses = self.losses.iter().filter(|loss| loss.from < at);
+        let losses = losses.chain(later.losses.iter().filter(|loss| loss.from >= at));
         let traces = self.traces.iter().filter(|trace| trace.at < at);
         let traces = traces.chain(later.traces.iter().filter(|trace| trace.at >= at));
         SiteTimeline {
             running: splice(&self.running, &later.running),
             outages,
             degraded: splice(&self.degraded, &later.degraded),
+            losses: losses.copied().collect(),
             backup: splice(&self.backup, &later.backup),
             traces: traces.cloned().collect(),
         }

@@ -192,6 +192,32 @@ impl SiteRecords {
         periods
     }
 
+    /// Returns the periods in which the agent's process was paused, for example by a sleeping host.
+    pub(super) fn pauses(&self) -> Spans {
+        let pauses = self.outages.iter().filter(|outage| outage.cause == SiteCause::Unknown);
+        Spans::new(pauses.map(SiteOutage::span).collect())
+    }
+
+    /// Returns the time of the latest record.
+    pub fn recorded_until(&self) -> Wall {
+        self.runs.iter().map(|run| run.last).max().unwrap_or_default()
+    }
+
+    /// Returns the times that must be shifted when the manager's clock is stepped.
+    pub fn times_mut(&mut self) -> Vec<&mut Wall> {
+        let mut times = self.line.times_mut();
+        for run in &mut self.runs {
+            times.extend([&mut run.first, &mut run.last]);
+            times.extend(run.boot.as_mut().map(|(_, booted_at)| booted_at));
+            times.extend(run.lan.iter_mut().chain(&mut run.line).map(|fault| &mut fault.from));
+        }
+        for outage in &mut self.outages {
+            times.extend([&mut outage.from, &mut outage.until]);
+        }
+        times.extend(self.lost.iter_mut().flat_map(Span::times_mut));
+        times
+    }
+
     /// Discards all but the newest `limit` entries from each of this struct's lists.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.runs, limit);

@@ -7,6 +7,7 @@ use crate::manager::history::archive;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
+use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, Trace};
 use crate::model::stats::charts::Charts;
 use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
 use crate::sys::clock::simulated as time;
@@ -227,5 +228,111 @@ fn a_site_has_only_the_outages_from_its_time_in_the_group_or_the_fleet() {
         let part = group.map(|group| Selection::of_group(&made::name(group))).unwrap_or_default();
         let report = run_selected(data.path(), &fleet, Span { from: SINCE, until: NOW }, &part);
         assert_eq!(site_outages(&report, "attic"), expected, "{group:?}");
+    }
+}
+
+fn evidence(run: &mut Writing, left: u64, evidence: LineEvidence) {
+    let path = PathState::default();
+    run.put(ago(left * S), Body::Line { boot: String::new(), up_ms: 0, path, evidence });
+}
+
+fn traced(target: Option<&str>, router: &str) -> LineEvidence {
+    let hops = vec![Hop { hop: 2, address: router.parse().unwrap() }];
+    let destination = "203.0.113.10".parse().unwrap();
+    LineEvidence::Trace(Trace { target: target.map(made::name), destination, hops })
+}
+
+/// Writes a cut from 900 to 800 seconds ago, the backup line from 800 to 700, and 20 % loss from
+/// 600 to 500.
+fn line_history(data: &Path) {
+    let provider = |address: &str| {
+        let provider = address.parse().ok();
+        LineEvidence::Addresses(LineAddresses { provider, ..LineAddresses::default() })
+    };
+    let quality = |lost, degraded| {
+        let quality = LineQuality { ms: 50 * S, sent: 10, lost, degraded, ..Default::default() };
+        LineEvidence::Quality(quality)
+    };
+    let mut run = boot(data, 1, 1_000, 4_096);
+    evidence(&mut run, 1_000, provider("198.51.100.1"));
+    probe(&mut run, 1_000, 870, true);
+    line(&mut run, 870, Some(900));
+    evidence(&mut run, 870, traced(None, "198.51.100.1"));
+    line(&mut run, 800, None);
+    evidence(&mut run, 800, provider("192.0.2.1"));
+    evidence(&mut run, 700, provider("198.51.100.1"));
+    evidence(&mut run, 550, quality(3, Some(ago(600 * S))));
+    evidence(&mut run, 500, quality(1, None));
+    probe(&mut run, 500, 0, true);
+}
+
+#[test]
+fn the_periods_and_traces_of_a_line_outlive_their_records() {
+    let data = tempfile::tempdir().unwrap();
+    let data = data.path();
+    line_history(data);
+    let mut fleet = fleet();
+    fleet.agents[0].main_line = vec!["198.51.100.0/24".parse().unwrap()];
+    fleet.update_catalogue(SINCE);
+    let fleet = Arc::new(fleet);
+    let [t900, t800, t700, t600, t500] = [900, 800, 700, 600, 500].map(|left| ago(left * S).0);
+    let expected = format!(
+        r#""outages":[{{"from":{t900},"until":{t800},"cause":"line","trace":[{{"hop":2,"address":"198.51.100.1"}}]}}],"degraded":[{{"from":{t600},"until":{t500},"loss":0.2}}],"backup":[{{"from":{t800},"until":{t700}}}],"loss":"#
+    );
+    let json = run(data, &fleet, SINCE, NOW).unwrap().json();
+    assert!(json.contains(&format!("{expected}0.2")), "{json}");
+
+    let scope = Scope::new(Span { from: SINCE, until: NOW }, &fleet, 100).unwrap();
+    let mut past: HistoryWindow<Charts> =
+        HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
+    past.update_timelines(NOW);
+    past.sites_to_save(NOW).save(data).unwrap();
+    let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
+    loop {
+        history.delete_oldest().unwrap();
+        let report = run(data, &fleet, SINCE, NOW).unwrap();
+        assert!(report.json().contains(&expected), "{}", report.json());
+        if report.deleted.iter().all(|(_, from)| *from > ago(500 * S)) {
+            break;
+        }
+    }
+}
+
+#[test]
+fn an_outage_keeps_its_trace_unless_its_agent_is_hidden() {
+    let data = tempfile::tempdir().unwrap();
+    let mut writing = boot(data.path(), 1, 1_000, ONE_SEGMENT);
+    probe(&mut writing, 1_000, 500, true);
+    probe(&mut writing, 500, 480, false);
+    evidence(&mut writing, 485, traced(Some("web"), "198.51.100.9"));
+    probe(&mut writing, 480, 400, false);
+    probe(&mut writing, 400, 0, true);
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    assert!(report.json().contains(r#""trace":[{"hop":2,"address":"198.51.100.9"}]"#));
+    assert_eq!(Outage { agents: Vec::new(), ..report.outages[0].clone() }.trace(), []);
+}
+
+#[test]
+fn an_edit_of_needs_line_applies_from_its_time_on() {
+    for (edited_left, outage_count) in [(950, 0), (700, 1)] {
+        let data = tempfile::tempdir().unwrap();
+        let mut writing = boot(data.path(), 1, 1_000, ONE_SEGMENT);
+        probe(&mut writing, 1_000, 900, true);
+        line(&mut writing, 900, Some(900));
+        probe(&mut writing, 900, 800, false);
+        line(&mut writing, 800, None);
+        probe(&mut writing, 800, 720, false);
+        probe(&mut writing, 720, 0, true);
+
+        let mut fleet = fleet();
+        fleet.agents.truncate(1);
+        fleet.update_catalogue(ago(2_000 * S));
+        let web = fleet.targets.iter_mut().find(|target| target.name.as_str() == "web").unwrap();
+        web.settings.needs_line = Some(true);
+        fleet.update_catalogue(ago(edited_left * S));
+        let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
+        assert_eq!(report.outages.len(), outage_count, "{edited_left}");
+        let is_excused = report.json().contains(r#""duration_ms":180000,"cause":"line""#);
+        assert_eq!(is_excused, outage_count == 0, "{}", report.json());
     }
 }

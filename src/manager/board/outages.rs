@@ -1,4 +1,4 @@
-//! The recent finished outages of one target.
+//! The recent finished outages of one target or site.
 //!
 //! Each outage is recorded once, so that an alert receiver can be notified of those that it missed.
 

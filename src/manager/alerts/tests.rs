@@ -1,0 +1,517 @@
+//! Tests what a receiver is told about a site, from the agent's records to the message.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::receiver::{Receiver, ReceiverState};
+use crate::base::json::{self, Field};
+use crate::manager::board::rounds::Rounds;
+use crate::manager::board::{Board, LinkState, Origin, SavedAnnouncements};
+use crate::manager::silences::Muted;
+use crate::model::alert::AlertEvent;
+use crate::model::config::{Fleet, KeyRule, Selection, parse_fleet};
+use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, Trace};
+use crate::model::record::{Body, Record};
+use crate::model::{
+    Epoch, Failure, FailureKind, Name, PathEvidence, PathFault, PathState, Phases, Sample, Wall,
+};
+
+const TARGETS: &str = r#"["nas 192.168.1.10:80", "www 203.0.113.10:80", "erp 10.50.0.10:80"]"#;
+const CAUSE: &str = "(the router answered, the provider did not)";
+
+fn at(second: u64) -> Wall {
+    Wall(1_000_000_000 + second * 1000)
+}
+
+fn name(text: &str) -> Name {
+    text.parse().unwrap()
+}
+
+/// A site whose agent probes its targets every ten seconds. The agent `local` is the manager's own,
+/// and any other is disconnected by 30 seconds without its line.
+struct Site {
+    name: Name,
+    epoch: Epoch,
+    boot: u64,
+    is_running: bool,
+    cut_at: Option<u64>,
+    /// The targets that don't respond, apart from those that a cut takes with it.
+    failing: BTreeSet<&'static str>,
+    addresses: LineAddresses,
+    degraded: Option<Wall>,
+    unresolved: u64,
+    spool: Vec<(Epoch, Record)>,
+    delivered: usize,
+    link: LinkState,
+}
+
+impl Site {
+    fn is_local(&self) -> bool {
+        self.name.as_str() == "local"
+    }
+
+    fn write(&mut self, second: u64, body: Body) {
+        let seq = self.spool.len() as u64 + 1;
+        self.spool.push((self.epoch, Record { seq, at: at(second), body }));
+    }
+
+    fn write_evidence(&mut self, second: u64, evidence: LineEvidence) {
+        let path = PathState::default();
+        self.write(second, Body::Line { boot: self.boot.to_string(), up_ms: 0, path, evidence });
+    }
+
+    fn start(&mut self, second: u64) {
+        self.is_running = true;
+        self.epoch = Epoch(second);
+        self.write(second, Body::Start { version: String::new() });
+        self.write(second, Body::Clock { boot: self.boot.to_string(), up_ms: 5_000 });
+        for (target, host) in
+            [("nas", "192.168.1.10"), ("www", "203.0.113.10"), ("erp", "10.50.0.10")]
+        {
+            let address = format!("{host}:80").parse().unwrap();
+            let interval = Duration::from_secs(10);
+            self.write(
+                second,
+                Body::Began { target: name(target), address, interval, resumed: true },
+            );
+        }
+        self.write_evidence(second, LineEvidence::Addresses(self.addresses));
+    }
+
+    /// Returns the state of the path. The agent needs five seconds to detect a cut.
+    fn path(&self, second: u64) -> PathState {
+        let since = self.cut_at.filter(|cut| second >= cut + 5);
+        let line = since.map(|cut| PathFault { since: at(cut), evidence: PathEvidence::Provider });
+        PathState { line, ..PathState::default() }
+    }
+
+    fn write_path(&mut self, second: u64) {
+        let path = self.path(second);
+        self.write(second, Body::Path { boot: self.boot.to_string(), up_ms: 0, path });
+    }
+
+    fn quality(&self) -> LineQuality {
+        let lost = if self.degraded.is_some() { 3 } else { 0 };
+        LineQuality { ms: 60_000, sent: 10, lost, degraded: self.degraded, ..Default::default() }
+    }
+
+    fn probe(&mut self, second: u64, target: &str) {
+        let is_cut = self.cut_at.is_some() && target != "nas";
+        let is_excused = is_cut && target == "www";
+        let why = if is_excused { FailureKind::Local } else { FailureKind::Timeout };
+        let text = if is_excused { "no network: timed out" } else { "timed out" };
+        let is_failing = is_cut || self.failing.contains(target);
+        let sample = Sample {
+            target: name(target),
+            at: at(second),
+            us: 1_000,
+            phases: Phases::default(),
+            failure: is_failing.then(|| Failure { why, text: text.into() }),
+            network: is_failing.then_some(!is_excused),
+            tries: 1,
+            late_us: 0,
+            addr: None,
+            slow_addr: None,
+            tls: None,
+        };
+        self.write(second, Body::Result(sample));
+    }
+
+    fn work(&mut self, second: u64) {
+        if self.cut_at.is_some_and(|cut| second == cut + 5) {
+            self.write_path(second);
+        }
+        if second % 10 == 0 {
+            for target in ["nas", "www", "erp"] {
+                self.probe(second, target);
+            }
+        }
+        if second % 60 == 0 && self.cut_at.is_none() {
+            self.write_evidence(second, LineEvidence::Quality(self.quality()));
+        }
+    }
+
+    fn talk(&mut self, board: &mut Board, is_reachable: bool, second: u64) {
+        let now = at(second);
+        if !is_reachable {
+            if self.link.connected && now.since(self.link.last_seen.unwrap()).as_secs() >= 30 {
+                self.link.connected = false;
+                self.link.since = now;
+                self.link.last_error = "silent for 30s".into();
+                board.set_link(&self.name, self.link.clone(), now);
+            }
+            return;
+        }
+        if !self.link.connected {
+            let backlog_end = self.spool.last().map(|(epoch, record)| (*epoch, record.seq));
+            let origin =
+                Origin::new("198.51.100.2".parse().unwrap(), "203.0.113.99".parse().unwrap(), None);
+            let origin = (!self.is_local()).then_some(origin);
+            self.link = LinkState {
+                connected: true,
+                since: now,
+                backlog_end,
+                origin,
+                ..LinkState::default()
+            };
+            board.set_link(&self.name, self.link.clone(), now);
+        }
+        for (epoch, record) in &self.spool[self.delivered..] {
+            board.record(&self.name, *epoch, record, |at| at, now);
+        }
+        self.delivered = self.spool.len();
+        let path = self.path(second);
+        self.link.last_seen = Some(now);
+        self.link.offline = Some(path.line.map_or(Wall(0), |fault| fault.since));
+        self.link.path = Some(path);
+        self.link.unresolved = self.unresolved;
+        let quality = Some(self.quality());
+        self.link.line =
+            Some(LineStatus { quality, addresses: self.addresses, ..LineStatus::default() });
+        board.set_link(&self.name, self.link.clone(), now);
+    }
+}
+
+/// A manager with one receiver, and its sites. Only the first site's results match any targets.
+struct World {
+    fleet: Fleet,
+    board: Board,
+    rounds: Rounds,
+    receiver: Receiver,
+    sites: Vec<Site>,
+    second: u64,
+    is_manager_running: bool,
+    told: Vec<(u64, AlertEvent)>,
+}
+
+impl World {
+    /// `keys` are further keys of the first agent's entry. The world has run for 100 seconds.
+    fn new(agents: &[&str], keys: &str) -> World {
+        World::with_targets(agents, keys, TARGETS)
+    }
+
+    fn with_targets(agents: &[&str], keys: &str, targets: &str) -> World {
+        let mut entries = Vec::new();
+        for agent in agents {
+            let contact = if *agent == "local" { "" } else { r#","dials_in":true"# };
+            let keys = if entries.is_empty() { keys } else { "" };
+            entries.push(format!(r#"{{"name":"{agent}"{contact}{keys}}}"#));
+        }
+        let text = format!(
+            r#"{{"agents":[{}],"targets":{targets},"alerts":[{{"name":"ops","run":["/log"],"group_wait":"30s"}}]}}"#,
+            entries.join(",")
+        );
+        let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        for target in &mut fleet.targets {
+            target.agents = Some(vec![name(agents[0])]);
+        }
+        fleet.update_catalogue(at(0));
+        let site = |agent: &&str| Site {
+            name: name(agent),
+            epoch: Epoch(0),
+            boot: 1,
+            is_running: true,
+            cut_at: None,
+            failing: BTreeSet::new(),
+            addresses: LineAddresses {
+                provider: "198.51.100.1".parse().ok(),
+                public: "198.51.100.2".parse().ok(),
+                lan: "192.168.1.5".parse().ok(),
+            },
+            degraded: None,
+            unresolved: 0,
+            spool: Vec::new(),
+            delivered: 0,
+            link: LinkState::default(),
+        };
+        let rule = fleet.alerts[0].clone();
+        let mut world = World {
+            fleet,
+            board: Board::default(),
+            rounds: Rounds::default(),
+            receiver: Receiver::new(rule, Selection::default(), ReceiverState::default()),
+            sites: agents.iter().map(site).collect(),
+            second: 0,
+            is_manager_running: true,
+            told: Vec::new(),
+        };
+        world.board.set_fleet(&world.fleet, at(0));
+        for site in &mut world.sites {
+            site.start(0);
+        }
+        world.run(100);
+        world
+    }
+
+    fn run(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.second += 1;
+            for site in self.sites.iter_mut().filter(|site| site.is_running) {
+                site.work(self.second);
+            }
+            if self.is_manager_running {
+                self.run_manager();
+            }
+        }
+    }
+
+    fn run_manager(&mut self) {
+        let now = at(self.second);
+        let is_online = !self.sites.iter().any(|site| site.is_local() && site.cut_at.is_some());
+        for site in &mut self.sites {
+            let has_path = site.is_local() || (is_online && site.cut_at.is_none());
+            site.talk(&mut self.board, site.is_running && has_path, self.second);
+        }
+        self.rounds.run_round(&mut self.board, &Muted::never(), now, |view| {
+            self.receiver.observe(view, &name("hq"), now, String::new);
+            None
+        });
+        if let Some(message) = self.receiver.begin_attempt(now) {
+            self.receiver.record_attempt(Ok(()), now);
+            self.told.extend(message.events.into_iter().map(|event| (self.second, event)));
+        }
+    }
+
+    /// Cuts the line of a site for `seconds`.
+    fn cut(&mut self, site: usize, seconds: u64) {
+        self.sites[site].cut_at = Some(self.second);
+        self.run(seconds);
+        self.sites[site].cut_at = None;
+        self.sites[site].write_path(self.second);
+    }
+
+    /// Starts the manager from what it has saved and stored.
+    fn restart_manager(&mut self) {
+        let saved = self.board.saved_announcements().json();
+        let saved = SavedAnnouncements::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
+        let now = at(self.second);
+        self.board = Board::from_saved(saved);
+        self.board.set_fleet(&self.fleet, now);
+        for site in &mut self.sites {
+            self.board.set_replay_start(&site.name, at(0));
+            for (epoch, record) in &site.spool[..site.delivered] {
+                self.board.replay_record(&site.name, *epoch, record, |at| at, now);
+            }
+            site.link = LinkState::default();
+        }
+        self.rounds = Rounds::default();
+        self.is_manager_running = true;
+    }
+
+    fn use_provider(&mut self, provider: &str, public: &str) {
+        let site = &mut self.sites[0];
+        site.addresses.provider = provider.parse().ok();
+        site.addresses.public = public.parse().ok();
+        site.write_evidence(self.second, LineEvidence::Addresses(site.addresses));
+    }
+
+    /// Runs for a quarter of an hour, and returns everything that the receiver has been told.
+    fn finish(&mut self) -> Vec<String> {
+        self.run(900);
+        self.told.iter().map(|(_, event)| event.text.clone()).collect()
+    }
+}
+
+fn assert_starts(told: &[String], expected: &[&str]) {
+    let is_same = told.len() == expected.len()
+        && told.iter().zip(expected).all(|(told, start)| told.starts_with(start));
+    assert!(is_same, "told {told:#?}, expected {expected:#?}");
+}
+
+#[test]
+fn a_long_outage_gives_one_message_and_one_recovery() {
+    let mut world = World::new(&["branch", "shop", "farm"], r#","note":"circuit 7715""#);
+    world.sites[0].cut_at = Some(100);
+    world.run(10);
+    let hops = vec![Hop { hop: 1, address: "192.168.1.1".parse().unwrap() }];
+    let trace = Trace { target: None, destination: "203.0.113.10".parse().unwrap(), hops };
+    world.sites[0].write_evidence(110, LineEvidence::Trace(trace));
+    world.run(170);
+    world.sites[0].cut_at = None;
+    world.sites[0].write_path(280);
+    assert_eq!(
+        world.finish(),
+        [
+            "agent branch away: silent for 30s; last public address 198.51.100.2, provider's router \
+             198.51.100.1; the other 2 sites are fine; note: circuit 7715".to_string(),
+            format!(
+                "the line of branch was down for 3m {CAUSE}; agent branch is back; \
+                 the path ends after hop 1, 192.168.1.1"
+            ),
+        ]
+    );
+    assert_eq!(world.told[0].0, 135);
+    assert_eq!(world.told[1].1.lasted().unwrap().as_secs(), 180);
+    assert!(world.board.events_after(0).iter().all(|event| !event.text.contains("198.51")));
+}
+
+#[test]
+fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
+    let nightly = r#","outage_after":"2m""#;
+    let (away, back) = ("agent branch away", "the line of branch was down for");
+    for (keys, seconds, expected) in [
+        ("", 20, &[][..]),
+        (
+            "",
+            32,
+            &[
+                "the line of branch was down for 32s (the router answered, the provider did not), from",
+            ],
+        ),
+        ("", 45, &[away, back]),
+        (nightly, 110, &[]),
+        (nightly, 150, &[away, back]),
+    ] {
+        let mut world = World::new(&["branch"], keys);
+        world.cut(0, seconds);
+        assert_starts(&world.finish(), expected);
+    }
+}
+
+#[test]
+fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
+    let flapping = "branch is flapping: the line of branch was down for 36s in 3 outages";
+    for (last_cut, expected) in [
+        (12, &[flapping, "agent branch is stable again"][..]),
+        (900, &[flapping, "agent branch away", "the line of branch was down for 15m"]),
+    ] {
+        let mut world = World::new(&["branch"], "");
+        for _ in 0..8 {
+            world.cut(0, 12);
+            world.run(18);
+        }
+        world.cut(0, last_cut);
+        assert_starts(&world.finish(), expected);
+    }
+}
+
+#[test]
+fn an_outage_while_the_manager_was_stopped_is_announced_once_afterwards() {
+    let mut world = World::new(&["branch"], "");
+    world.is_manager_running = false;
+    world.cut(0, 60);
+    world.run(100);
+    for _ in 0..2 {
+        world.restart_manager();
+        world.run(100);
+    }
+    assert_starts(&world.finish(), &["the line of branch was down for 1m"]);
+    assert!(world.told[0].1.is_past());
+}
+
+#[test]
+fn the_managers_own_stop_is_not_announced_but_its_power_cut_is() {
+    for (boot, expected) in [(1, &[][..]), (2, &["local lost power or rebooted, and was down for"])]
+    {
+        let mut world = World::new(&["local", "branch"], "");
+        world.is_manager_running = false;
+        world.sites[0].is_running = false;
+        world.run(150);
+        world.sites[0].boot = boot;
+        world.sites[0].start(250);
+        world.restart_manager();
+        if boot == 2 {
+            world.cut(0, 50);
+        }
+        assert_starts(&world.finish(), expected);
+    }
+}
+
+#[test]
+fn the_loss_of_the_managers_line_is_not_an_outage_of_the_other_sites() {
+    let mut world = World::new(&["local", "branch", "shop"], "");
+    world.cut(0, 300);
+    world.sites[2].is_running = false;
+    let expected =
+        ["agent local lost its network", "the line of local was down for 5m", "agent shop away"];
+    assert_starts(&world.finish(), &expected);
+}
+
+#[test]
+fn a_power_cut_covers_the_devices_that_start_slowly_but_not_one_that_stays_down() {
+    let power_cut = ["agent branch away", "branch lost power or rebooted, and was down for 2m30s"];
+    for (nas_delay, expected) in [(80, &[][..]), (400, &["nas down", "nas up"])] {
+        let mut world = World::new(&["branch"], "");
+        world.sites[0].is_running = false;
+        world.run(150);
+        let site = &mut world.sites[0];
+        site.boot = 2;
+        site.failing.insert("nas");
+        site.unresolved = 1;
+        site.start(250);
+        world.run(50);
+        world.sites[0].unresolved = 0;
+        world.run(nas_delay - 50);
+        world.sites[0].failing.clear();
+        assert_starts(&world.finish(), &[&power_cut, expected].concat());
+    }
+}
+
+#[test]
+fn a_server_behind_the_line_is_blamed_only_if_it_stays_down() {
+    let line = ["agent local lost its network", "the line of local was down"];
+    let independent = r#"[{"name":"erp","address":"10.50.0.10:80","needs_line":false}]"#;
+    for (targets, delay, is_blamed) in
+        [(TARGETS, 110, false), (TARGETS, 300, true), (independent, 0, true)]
+    {
+        let mut world = World::with_targets(&["local"], "", targets);
+        world.sites[0].failing.insert("erp");
+        world.cut(0, 200);
+        world.run(delay);
+        world.sites[0].failing.clear();
+        let (about_erp, others): (Vec<_>, Vec<_>) =
+            world.finish().into_iter().partition(|text| text.starts_with("erp"));
+        assert_starts(&others, &line);
+        assert_starts(&about_erp, if is_blamed { &["erp down", "erp up"] } else { &[] });
+    }
+}
+
+#[test]
+fn a_public_target_that_does_not_need_the_line_is_blamed() {
+    let targets = r#"[{"name":"www","address":"203.0.113.10:80","needs_line":false}]"#;
+    let mut world = World::with_targets(&["local"], "", targets);
+    world.cut(0, 200);
+    assert!(world.finish().iter().any(|text| text.starts_with("www down")));
+}
+
+#[test]
+fn a_degraded_line_is_announced_once_even_across_a_restart() {
+    let mut world = World::new(&["branch"], "");
+    world.sites[0].degraded = Some(at(60));
+    world.run(200);
+    world.restart_manager();
+    world.run(179);
+    world.sites[0].degraded = None;
+    let expected = [
+        "the line of branch is degraded: 30% packet loss; public address 198.51.100.2",
+        "the line of branch is no longer degraded after 7m",
+    ];
+    assert_starts(&world.finish(), &expected);
+    let events = world.board.events_after(0);
+    assert_eq!(events.iter().filter(|event| event.text.contains("degraded")).count(), 2);
+}
+
+#[test]
+fn the_backup_line_is_announced_while_it_is_used_or_afterwards() {
+    let main_line = r#","main_line":["198.51.100.0/24"]"#;
+    for (keys, is_manager_running, expected) in [
+        ("", true, &[][..]),
+        (
+            main_line,
+            true,
+            &[
+                "branch is on its backup line; public address 192.0.2.2",
+                "branch is back on its main line after 9m",
+            ],
+        ),
+        (main_line, false, &["branch was on its backup line for 9m, from"]),
+    ] {
+        let mut world = World::new(&["branch"], keys);
+        world.is_manager_running = is_manager_running;
+        world.use_provider("192.0.2.1", "192.0.2.2");
+        world.run(540);
+        world.use_provider("198.51.100.1", "198.51.100.77");
+        world.restart_manager();
+        assert_starts(&world.finish(), expected);
+    }
+}
