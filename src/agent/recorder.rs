@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::spool::Spool;
 
+use crate::model::line::LineEvidence;
 use crate::model::record::Body;
 use crate::model::{
     Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, Want, micros, millis,
@@ -71,6 +72,8 @@ struct LatestResults {
     /// The last recorded difference between the wall clock and the monotonic clock, in
     /// microseconds.
     wall_offset: Option<i128>,
+    /// The last recorded state of the LAN and the line.
+    path: PathState,
     unchecked_log: LogLimit,
 }
 
@@ -234,6 +237,16 @@ impl Recorder {
         self.record_clock_if_stepped(&mut table, wall, mono);
         let HostUptime { boot, up_ms } = uptime_at(mono);
         self.spool.push(wall, &Body::Path { boot, up_ms, path });
+        table.path = PathState { overruled: false, ..path };
+    }
+
+    pub(crate) fn record_line(&self, evidence: LineEvidence) {
+        let mut table = lock(&self.table);
+        let wall = clock::wall();
+        let mono = clock::mono();
+        self.record_clock_if_stepped(&mut table, wall, mono);
+        let HostUptime { boot, up_ms } = uptime_at(mono);
+        self.spool.push(wall, &Body::Line { boot, up_ms, path: table.path, evidence });
     }
 
     /// Writes a clock record, which relates the wall clock to the host's uptime, even if the clock

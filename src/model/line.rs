@@ -3,13 +3,17 @@
 
 use std::net::IpAddr;
 
-use super::record::{SEQ_MAX, US_MAX};
 use super::{Name, Wall};
 use crate::base::json::object_fields;
 
 /// The greatest TTL that a trace tries.
 pub(crate) const HOPS_MAX: u64 = 30;
 const PER_MILLE: u64 = 1000;
+/// Maximum round-trip time in microseconds, which is more than the longest timeout.
+const US_MAX: u64 = 1 << 40;
+/// Maximum length of a period in milliseconds, and of its number of packets. A period lasts for as
+/// long as the host is suspended.
+const COUNT_MAX: u64 = 1 << 48;
 
 /// The packet loss at which a line is degraded. Zero means that it never is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,7 +70,7 @@ pub struct LineQuality {
     pub degraded: Option<Wall>,
 }
 
-object_fields!(LineQuality: ms <= SEQ_MAX, sent <= SEQ_MAX, lost <= SEQ_MAX or 0,
+object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
     unconfirmed or false, latency, degraded);
 
 /// The last known addresses of a site.

@@ -66,6 +66,16 @@ pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
     Ok(local.context(|| "find this host's address".to_string())?.ip())
 }
 
+/// Returns this host's source addresses on its default routes for IPv4 and IPv6, where it has one.
+pub(crate) fn own_addresses() -> Vec<IpAddr> {
+    #[cfg(test)]
+    if crate::sys::clock::simulated::is_on() {
+        return vec![[192, 168, 77, 5].into()];
+    }
+    let families = [IpAddr::from([0_u8; 4]), IpAddr::from([0_u8; 16])];
+    families.into_iter().filter_map(|any| outgoing_address(any).ok()).collect()
+}
+
 /// Returns the address at which other hosts can probably reach a listener. A wildcard is replaced
 /// with this host's own address, or with loopback if the host has no route.
 pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {

@@ -158,6 +158,12 @@ impl Session {
                 }
                 Ok(())
             }
+            Message::LineSettings { settings, .. } => {
+                if self.rights >= Rights::Own {
+                    self.agent.prober.configure_line(settings);
+                }
+                Ok(())
+            }
             Message::Bye { text } => {
                 lock(&self.agent.managers).handle_bye(self.serial);
                 Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)))
@@ -435,7 +441,7 @@ impl Agent {
             trouble: spool.disk_error().map(|text| truncate(&text, TEXT_LEN_MAX).to_string()),
             offline: self.prober.offline_since(),
             path: Some(self.prober.path_state()),
-            line: None,
+            line: Some(self.prober.line_status()),
             unresolved: self.recorder.unresolved(clock::mono()),
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),

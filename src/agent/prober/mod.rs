@@ -9,6 +9,7 @@
 //! probe therefore starts the next one slightly ahead of schedule instead of sleeping until then.
 
 mod heartbeats;
+mod line;
 mod reference_pings;
 mod unresponsive;
 
@@ -32,6 +33,7 @@ use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, lock};
+use line::LineFile;
 use reference_pings::RouteFile;
 use unresponsive::{PendingFile, record_connect_outcome};
 
@@ -65,6 +67,7 @@ pub struct Prober {
     /// Wakes an idle worker.
     wake: Condvar,
     route_file: Mutex<RouteFile>,
+    line_file: Mutex<LineFile>,
     /// Wakes the thread that monitors the agent's LAN and internet connection.
     path_wake: Notifier,
 }
@@ -84,6 +87,8 @@ struct PoolState {
     /// When the `path` thread, which monitors the agent's own network, will wake up unless it is
     /// notified earlier.
     path_wakes_at: Mono,
+    /// When to look up this host's own addresses again.
+    own_addresses_due: Mono,
     /// The targets whose latest DNS lookup failed, and which are therefore probed using cached
     /// addresses.
     unconfirmed: BTreeMap<Name, HostPort>,
@@ -185,16 +190,21 @@ impl Prober {
     ) -> Result<Arc<Prober>> {
         let pending_file = Mutex::new(PendingFile::restore(&recorder));
         let route_file = RouteFile::load(&recorder.spool.data);
-        let path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
+        let line_file = LineFile::load(&recorder.spool.data);
+        let mut path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
+        path.restore_line(line_file.saved, clock::mono());
+        let mut pool = PoolState { path, ..PoolState::default() };
+        pool.refresh_own_addresses(clock::mono());
         let prober = Arc::new(Prober {
             resolver,
             reach,
             heartbeats: Inbox::new(&recorder.spool.data),
             recorder,
-            pool: Mutex::new(PoolState { path, ..PoolState::default() }),
+            pool: Mutex::new(pool),
             pending_file,
             wake: Condvar::new(),
             route_file: Mutex::new(route_file),
+            line_file: Mutex::new(line_file),
             path_wake: Notifier::default(),
         });
         prober.start_worker(&mut lock(&prober.pool))?;

@@ -1,8 +1,8 @@
-//! The `path` thread, which pings the gateway and the ISP's router, and runs the timers of
+//! The `path` thread, which sends the agent's own pings and runs the timers of
 //! [`crate::probe::path`].
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use super::{Prober, SLEEP_MAX, lock};
 use crate::net::listen;
@@ -69,9 +69,12 @@ impl Prober {
     pub(crate) fn advance_path(&self) -> Vec<HopPing> {
         let route = lock(&self.pool).path.route();
         lock(&self.route_file).update(route);
+        let line = self.path_summary().line;
+        lock(&self.line_file).update(line);
 
         let mut pool = lock(&self.pool);
         let now = clock::mono();
+        pool.refresh_own_addresses(now);
         pool.path.advance(now);
         let pings = pool.path.take_pings(now);
         self.carry_out_actions(&mut pool, now);
@@ -88,6 +91,13 @@ impl Prober {
 
 /// Runs the system's `ping` program and waits for the outcome.
 fn send(ping: &HopPing) -> HopReply {
+    if ping.starts_trace() {
+        if let Err(PingError::Unusable(text)) = ping::check_ttl_support() {
+            static LOGGED: Once = Once::new();
+            LOGGED.call_once(|| log::line(format_args!("cannot trace paths: {text}")));
+            return HopReply::Unusable;
+        }
+    }
     let request =
         EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
     match ping::echo(request) {
@@ -100,7 +110,7 @@ fn send(ping: &HopPing) -> HopReply {
             HopReply::Unreachable(router)
         }
         Ok(EchoOutcome::Unreachable { .. } | EchoOutcome::Lost) => HopReply::Lost,
-        Ok(EchoOutcome::Reply(_)) => HopReply::Echo,
+        Ok(EchoOutcome::Reply(round_trip)) => HopReply::Echo(round_trip),
         Err(PingError::Exhausted(_)) => HopReply::NotSent,
         Err(PingError::Unusable(_)) => HopReply::Unusable,
     }

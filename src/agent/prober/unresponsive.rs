@@ -5,10 +5,12 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 
+use super::line::{first_packet, line_quality};
 use super::{PoolState, Prober, Recorder, lock};
 use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
 
+use crate::model::line::LineEvidence;
 use crate::model::record::{Body, Record};
 use crate::model::{
     FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Sample, TEXT_LEN_MAX, Target, Wall, Want,
@@ -16,7 +18,7 @@ use crate::model::{
 use crate::net::link::protocol::HostUptime;
 
 use crate::probe::path::{
-    Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response,
+    Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response, is_web_port,
 };
 use crate::probe::schedule::{ConnectOutcome, Job};
 use crate::sys::clock;
@@ -101,16 +103,7 @@ impl Prober {
         sample: Sample,
         now: Mono,
     ) {
-        let response = if sample.has_response() {
-            Response::Answered
-        } else if sample.is_unresponsive() {
-            Response::Unanswered
-        } else {
-            Response::Inconclusive
-        };
-        let addr = sample.addr.as_deref().copied().or_else(|| job.target.address.literal());
-        let ip = addr.map(|addr| addr.ip());
-        let observation = Observation { target: job.slot, ip, response, started: job.started };
+        let observation = observe(job, &sample);
         pool.path.record_result(observation, (job.clone(), sample), now);
         self.carry_out_actions(pool, now);
     }
@@ -160,6 +153,13 @@ impl Prober {
                 Action::ProbeWitness(index) => pool.schedule.probe_witness(index, now),
                 Action::Recheck(index) => pool.schedule.bring_forward(index, now),
                 Action::Report(findings) => self.recorder.record_path(path_state(findings)),
+                Action::Quality(quality) => {
+                    self.recorder.record_line(LineEvidence::Quality(line_quality(quality)));
+                }
+                Action::Addresses(addresses) => {
+                    self.recorder.record_line(LineEvidence::Addresses(addresses));
+                }
+                Action::Trace(path) => self.record_trace(pool, path),
             }
         }
 
@@ -167,7 +167,11 @@ impl Prober {
             self.wake.notify_one();
         }
         if pool.path.summary() != pool.notified_path {
-            pool.notified_path = pool.path.summary();
+            let previous = std::mem::replace(&mut pool.notified_path, pool.path.summary());
+            if pool.notified_path.line != previous.line {
+                // The `path` thread saves the line's state.
+                self.path_wake.notify();
+            }
             // Wake the sender threads, so that they can test their connections to the managers or
             // report the network's new state.
             self.recorder.spool.notifier.notify();
@@ -213,15 +217,43 @@ impl Prober {
     }
 }
 
+/// Extracts from a result what it reveals about the network.
+fn observe(job: &Job, sample: &Sample) -> Observation {
+    let target = &job.target;
+    let response = if sample.has_response() {
+        Response::Answered
+    } else if sample.is_unresponsive() {
+        Response::Unanswered
+    } else {
+        Response::Inconclusive
+    };
+    let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
+    let port = target.address.port;
+    let is_refusal = sample.failure.as_ref().is_some_and(|failure| {
+        matches!(failure.why, FailureKind::Refused | FailureKind::Reset | FailureKind::Closed)
+    });
+    let is_wrong_page = is_web_port(port) && !sample.ok();
+    Observation {
+        target: job.slot,
+        ip: addr.map(|addr| addr.ip()),
+        port,
+        response,
+        is_rejected: response == Response::Answered && (is_refusal || is_wrong_page),
+        first_packet: first_packet(target, sample),
+        slow_ip: sample.slow_addr.as_ref().map(|addr| addr.ip()),
+        started: job.started,
+    }
+}
+
 /// Returns whether probing `target` can show that the agent's own network is up or down.
 fn is_evidence(target: &Target) -> bool {
     target.kind.uses_network() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
-/// Records in `sample` whether the target or the agent's own network is to blame for an unanswered
-/// probe. `is_excused` is true if the network is to blame. Does nothing for other samples.
+/// Records in `sample` whether the target or the agent's own network is to blame for a failure.
+/// `is_excused` is true if the network is to blame. Otherwise only unanswered probes are marked.
 fn mark_cause(sample: &mut Sample, is_excused: bool) {
-    if !sample.is_unresponsive() {
+    if !is_excused && !sample.is_unresponsive() {
         return;
     }
     sample.network = Some(!is_excused);
@@ -231,6 +263,8 @@ fn mark_cause(sample: &mut Sample, is_excused: bool) {
         failure.why = FailureKind::Local;
         let text = format!("no network: {}", failure.text);
         failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
+        // A certificate would be that of a portal.
+        sample.tls = None;
     }
 }
 
@@ -248,7 +282,7 @@ fn path_fault(fault: Fault) -> PathFault {
 }
 
 /// Converts a past monotonic time to wall-clock time, using the clock's current setting.
-fn wall_at(at: Mono) -> Wall {
+pub(super) fn wall_at(at: Mono) -> Wall {
     clock::wall().before(clock::mono().since(at))
 }
 

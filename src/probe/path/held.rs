@@ -3,14 +3,15 @@
 //! An outage of the LAN or the internet connection can be so brief that it ends before the cause of
 //! an unanswered probe is determined. In that case, the target is probed again. If it responds, the
 //! failure is blamed on the agent's network, and the brief outage is reported. Otherwise the
-//! failure is blamed on the target.
+//! failure is blamed on the target. On a lossy line, the target gets several such chances.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::decision::{Reference, Verdict, decide};
 use super::{
-    Action, Censuses, Fault, Findings, Interruption, PathMonitor, Response, without_awaited_hosts,
+    Action, Censuses, Fault, Findings, Interruption, LOSSY_MISSES_MIN, PathMonitor, Response,
+    without_awaited_hosts,
 };
 use crate::base::units::AddressScope;
 use crate::model::Mono;
@@ -25,6 +26,10 @@ const HELD_MAX: usize = 4096;
 /// After this many consecutive failures have been blamed on a target, its further failures are
 /// recorded without delay.
 const CONFIRMED_AFTER: u32 = 2;
+/// A shorter interruption of the line is taken for a few lost packets, and is not reported.
+const INTERRUPTION_MIN: Duration = Duration::from_secs(4);
+/// The same on a lossy line.
+const LOSSY_INTERRUPTION_MIN: Duration = Duration::from_secs(15);
 
 /// A probe result that has not been recorded yet. Either it is a failure whose cause (the target or
 /// the agent's network) is still unknown, or it is queued behind an earlier result of the same
@@ -33,6 +38,8 @@ const CONFIRMED_AFTER: u32 = 2;
 pub(super) struct Held<T> {
     result: T,
     response: Response,
+    /// Whether the response is a failure that a blocked line may have caused.
+    is_rejected: bool,
     scope: AddressScope,
     started: Mono,
     /// The brief network outage during which the probe started, if any. If several outages qualify,
@@ -45,8 +52,22 @@ pub(super) struct Held<T> {
 }
 
 impl<T> Held<T> {
-    pub fn new(result: T, response: Response, scope: AddressScope, started: Mono) -> Held<T> {
-        Held { result, response, scope, started, interruption: None, rechecked_at: None }
+    pub fn new(
+        result: T,
+        response: Response,
+        is_rejected: bool,
+        scope: AddressScope,
+        started: Mono,
+    ) -> Held<T> {
+        Held {
+            result,
+            response,
+            is_rejected,
+            scope,
+            started,
+            interruption: None,
+            rechecked_at: None,
+        }
     }
 }
 
@@ -106,6 +127,17 @@ impl<T> PathMonitor<T> {
     /// if the agent's own network is to blame, `Some(false)` if it is not, or `None` if more
     /// evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
+        if held.is_rejected {
+            if self.is_blocked || held.started < self.unblocked_at {
+                return Some(true);
+            }
+            // Only a target that has just stopped working can be the first sign of a blockade.
+            let standing = self.peers.targets[target].as_ref().and_then(|peer| peer.standing);
+            let stopped_at = standing.and_then(|standing| standing.stopped_at);
+            let stopped_at = stopped_at.map(|at| at.max(self.line.recovered));
+            let is_recent = stopped_at.is_some_and(|at| held.started.since(at) < HOLD_MAX);
+            return if is_recent { None } else { Some(false) };
+        }
         if held.response != Response::Unanswered || held.scope == AddressScope::Own {
             return Some(false);
         }
@@ -125,6 +157,9 @@ impl<T> PathMonitor<T> {
         if let Some(peer) = self.peers.target(target) {
             let is_counted = held.response == Response::Unanswered && !is_excused;
             peer.counted = if is_counted { peer.counted.saturating_add(1) } else { 0 };
+            if peer.counted == CONFIRMED_AFTER && peer.latest == Some(Response::Unanswered) {
+                self.trace_target(target);
+            }
         }
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
@@ -138,7 +173,9 @@ impl<T> PathMonitor<T> {
             while let Some(mut held) = queue.pop_front() {
                 let is_overdue = is_full || now.since(held.started) >= HOLD_MAX;
                 let mut verdict = self.obvious_verdict(target, &held);
-                if verdict.is_none() && is_overdue {
+                if verdict.is_none() && held.is_rejected {
+                    verdict = (is_overdue || !self.may_be_blocked).then_some(false);
+                } else if verdict.is_none() && is_overdue {
                     verdict = Some(self.force_verdict(&held, censuses, now));
                 } else if verdict.is_none() {
                     verdict = self.judge(target, &mut held, &queue, censuses, now);
@@ -184,7 +221,10 @@ impl<T> PathMonitor<T> {
             held.interruption = candidates.max_by_key(|candidate| candidate.until);
         }
         let Some(interruption) = held.interruption else {
-            return self.is_counted(held, censuses, now).then_some(false);
+            if !self.is_counted(held, censuses, now) {
+                return None;
+            }
+            return self.judge_against_loss(target, held, later);
         };
 
         let next = later.iter().find(|next| match next.response {
@@ -199,23 +239,57 @@ impl<T> PathMonitor<T> {
                 }
                 Some(true)
             }
-            Some(next) => self.is_counted(next, censuses, now).then_some(false),
+            Some(next) if self.is_counted(next, censuses, now) => {
+                self.judge_against_loss(target, held, later)
+            }
+            Some(_) => None,
             None => {
-                // No probe since the network outage has shown whether the target is up, so request
-                // an extra probe. Don't request another until a new result has arrived.
-                if held.rechecked_at != Some(later.len()) {
-                    held.rechecked_at = Some(later.len());
-                    self.actions.push_back(Action::Recheck(target));
-                }
+                // No probe since the network outage has shown whether the target is up.
+                self.recheck(target, held, later);
                 None
             }
+        }
+    }
+
+    /// Decides an unanswered probe that no outage explains. It is excused if the line is lossy and
+    /// the target soon responds again.
+    fn judge_against_loss(
+        &mut self,
+        target: usize,
+        held: &mut Held<T>,
+        later: &VecDeque<Held<T>>,
+    ) -> Option<bool> {
+        let address = self.peers.targets[target].as_ref().and_then(|peer| peer.address);
+        let crosses_line = address.is_some_and(|address| self.is_outside_lan(address));
+        if !self.meter.is_lossy() || !crosses_line || self.counted(target) > 0 {
+            return Some(false);
+        }
+        let later_misses = later.iter().take_while(|next| next.response != Response::Answered);
+        let misses = 1 + later_misses.count();
+        if misses >= LOSSY_MISSES_MIN as usize {
+            return Some(false);
+        }
+        if misses <= later.len() {
+            return Some(true);
+        }
+        self.recheck(target, held, later);
+        None
+    }
+
+    /// Requests an extra probe, unless one has been requested since the target's last result.
+    fn recheck(&mut self, target: usize, held: &mut Held<T>, later: &VecDeque<Held<T>>) {
+        if held.rechecked_at != Some(later.len()) {
+            held.rechecked_at = Some(later.len());
+            self.actions.push_back(Action::Recheck(target));
         }
     }
 
     /// Returns whether the evidence shows that the failed probe in `held` was caused by the target
     /// rather than by the agent's network.
     fn is_counted(&self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
-        decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
+        let may_be_blocked = self.may_be_blocked && held.scope == AddressScope::Public;
+        !may_be_blocked
+            && decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
     }
 
     /// Decides the cause of a failed probe without waiting for more evidence. Returns `true` if the
@@ -252,12 +326,19 @@ impl<T> PathMonitor<T> {
 
     /// Reports a brief network outage that has already ended, unless it has been reported before.
     fn report_interruption(&mut self, interruption: Interruption) {
+        let length = interruption.until.since(interruption.fault.since);
+        let length_min =
+            if self.meter.is_lossy() { LOSSY_INTERRUPTION_MIN } else { INTERRUPTION_MIN };
+        if !interruption.is_lan && length < length_min {
+            return;
+        }
         let part = if interruption.is_lan { &mut self.lan } else { &mut self.line };
         if interruption.until <= part.reported_until {
             return;
         }
         let since = interruption.fault.since.max(part.reported_until);
         part.reported_until = interruption.until;
+        self.meter.discard_outage(since, interruption.until);
 
         let fault = Some(Fault { since, ..interruption.fault });
         let current = self.summary.findings;

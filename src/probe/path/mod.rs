@@ -7,27 +7,45 @@
 //! [`decision::decide`] turns that evidence into a verdict, and [`held`] delays the results of
 //! unanswered probes until there is one. The LAN and the internet connection are tracked
 //! separately. Each is considered to have recovered only when a host that is reached through it
-//! responds.
+//! responds. A line that is [blocked](blockade) instead of cut is down too.
+//!
+//! The same responses give the rest of the evidence about the [line](mod@line): its quality, its
+//! addresses, and where the path ends. Nothing else in the agent judges the line.
 //!
 //! This module does no I/O and takes the time as an argument.
 
+mod blockade;
 mod decision;
 mod held;
+mod line;
+mod loss;
+mod meter;
 mod peers;
+mod provider;
 mod reference;
+mod trace;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::units::{AddressFilter, AddressScope};
+use crate::model::line::LineAddresses;
 use crate::model::{Mono, PathEvidence};
+pub(crate) use blockade::is_web_port;
+use blockade::{Blockade, Responses, Standing};
 use decision::{Evidence, Reference, Tally, Verdict, decide};
 use held::Held;
+pub(crate) use line::LineState;
+use meter::LineMeter;
+pub(crate) use meter::{FirstPacket, Quality};
 use peers::{Address, Census, Peers, Period, TargetPeer};
 pub(crate) use peers::{Contact, Response};
+use provider::Provider;
 pub(crate) use reference::{HopPing, HopReply, Route};
 use reference::{Purpose, ReferencePoints};
+use trace::Tracer;
+pub(crate) use trace::{Subject, TracedPath};
 
 /// When the network appears to have failed, other hosts are probed to confirm it. This is how long
 /// to wait for their responses before treating them as unresponsive.
@@ -49,6 +67,8 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 /// Number of pings that a router must leave unanswered before other hosts are probed ahead of
 /// schedule, to test whether the network is down.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
+/// On a lossy line, it takes this many unanswered probes or pings in a row to show a failure.
+const LOSSY_MISSES_MIN: u32 = 6;
 
 /// A failure of the LAN or the internet connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,6 +105,9 @@ pub(crate) struct PathSummary {
     pub is_known: bool,
     /// A counter that is incremented to make the agent test its network by contacting its managers.
     pub queries: u64,
+    pub line: LineState,
+    /// Whether this host's `ping` has turned out to be missing, or not to report routers.
+    pub cannot_trace: bool,
 }
 
 /// An action that the network monitor asks its caller to perform. Actions must be performed in
@@ -93,7 +116,10 @@ pub(crate) struct PathSummary {
 pub(crate) enum Action<T> {
     /// Store a result. `is_excused` is set if the LAN or the internet connection caused the
     /// failure.
-    Record { result: T, is_excused: bool },
+    Record {
+        result: T,
+        is_excused: bool,
+    },
     /// Probe the target with this index soon, to test the network. A response would show that the
     /// network works.
     ProbeWitness(usize),
@@ -101,6 +127,10 @@ pub(crate) enum Action<T> {
     Recheck(usize),
     /// Tells the caller to record a change in the state of the LAN or the internet connection.
     Report(Findings),
+    /// Record the quality of the line during the period that has just ended.
+    Quality(Quality),
+    Addresses(LineAddresses),
+    Trace(TracedPath),
 }
 
 /// What the network monitor needs to know about a finished probe.
@@ -110,7 +140,14 @@ pub(crate) struct Observation {
     pub target: usize,
     /// The address that was probed, if there was one.
     pub ip: Option<IpAddr>,
+    pub port: u16,
     pub response: Response,
+    /// Whether the response is a failure that a firewall or portal may have caused.
+    pub is_rejected: bool,
+    /// The fate of the first packet to `ip`, if the result shows it.
+    pub first_packet: Option<FirstPacket>,
+    /// An address that was tried before `ip`, and did not respond in time.
+    pub slow_ip: Option<IpAddr>,
     pub started: Mono,
 }
 
@@ -160,6 +197,24 @@ pub(crate) struct PathMonitor<T> {
     references: ReferencePoints,
     lan: Part,
     line: Part,
+    responses: Responses,
+    /// Whether the line's fault is a [blockade], which not every response ends.
+    is_blocked: bool,
+    /// When the latest blockade ended.
+    unblocked_at: Mono,
+    /// Whether failures are being held back because the line may be blocked.
+    may_be_blocked: bool,
+
+    meter: LineMeter,
+    tracer: Tracer,
+    provider: Provider,
+    public_address: Option<IpAddr>,
+    own_addresses: Vec<IpAddr>,
+    /// Whether any target or contact is on another host.
+    uses_network: bool,
+    /// When to record the addresses even if they have not changed.
+    addresses_due: Mono,
+
     /// The probe results that are being held back until their cause is known, keyed by target
     /// index. Each queue is ordered oldest first.
     held: BTreeMap<usize, VecDeque<Held<T>>>,
@@ -207,6 +262,17 @@ impl<T> PathMonitor<T> {
             references: ReferencePoints::new(saved),
             lan: Part::default(),
             line: Part::default(),
+            responses: Responses::default(),
+            is_blocked: false,
+            unblocked_at: Mono(0),
+            may_be_blocked: false,
+            meter: LineMeter::default(),
+            tracer: Tracer::default(),
+            provider: Provider::default(),
+            public_address: None,
+            own_addresses: Vec::new(),
+            uses_network: false,
+            addresses_due: Mono(0),
             held: BTreeMap::new(),
             held_count: 0,
             held_changes: 0,
@@ -247,6 +313,7 @@ impl<T> PathMonitor<T> {
             self.peers.targets.resize_with(index + 1, || None);
         }
         self.peers.targets[index] = is_evidence.then(TargetPeer::default);
+        self.tracer.cancel(Subject::Target(index));
         // Evaluate the network again as soon as possible.
         self.evaluate_at = Some(Mono(0));
         self.take_held(index)
@@ -262,20 +329,62 @@ impl<T> PathMonitor<T> {
     pub fn record_result(&mut self, observation: Observation, result: T, now: Mono) {
         let Observation { target, response, started, .. } = observation;
         let address = self.update_peer(observation);
-        if let (Some(address), Response::Answered) = (address, response) {
-            self.record_answer(address.scope, started, now);
-            self.search_if_due(address, now);
+        if let Some(address) = address.filter(|address| address.scope != AddressScope::Own) {
+            self.uses_network = true;
+            self.update_standing(&observation, address, now);
+            if response == Response::Answered {
+                self.end_trace(Subject::Target(target));
+                self.record_answer(address.scope, started, now);
+                self.search_if_due(address, now);
+            }
+            self.measure_probe(&observation, address, now);
         }
         let response = if address.is_some() { response } else { Response::Inconclusive };
         let scope = address.map_or(AddressScope::Own, |address| address.scope);
-        self.hold_or_record(target, Held::new(result, response, scope, started), now);
+        let is_rejected = observation.is_rejected && scope == AddressScope::Public;
+        self.hold_or_record(target, Held::new(result, response, is_rejected, scope, started), now);
         self.advance(now);
+    }
+
+    /// Updates the evidence about a [blockade] from the result of a probe of `address`.
+    fn update_standing(&mut self, observation: &Observation, address: Address, now: Mono) {
+        let Observation { target, port, response, is_rejected, started, .. } = *observation;
+        let is_measured = address.scope == AddressScope::Public && self.is_outside_lan(address);
+        let Some(peer) = self.peers.target(target) else { return };
+        if response != Response::Answered || is_rejected {
+            if let Some(standing) = &mut peer.standing {
+                standing.probed_at = started;
+                standing.stopped_at.get_or_insert(started);
+                standing.failures = standing.failures.saturating_add(1);
+            }
+            return;
+        }
+
+        let standing =
+            Standing { ip: address.ip, port, probed_at: started, stopped_at: None, failures: 0 };
+        if !is_measured {
+            return;
+        }
+        let has_returned = peer.standing.replace(standing).is_some_and(|old| old.failures > 0);
+        if !is_web_port(port) {
+            self.record_proof(started, now);
+        } else if has_returned && self.is_blocked {
+            self.end_fault(AddressScope::Public, started, now);
+        }
+    }
+
+    /// Records a response from a public address that can't have come from a portal or firewall.
+    fn record_proof(&mut self, sent: Mono, now: Mono) {
+        self.responses.proof = self.responses.proof.max(Some(sent));
+        if self.is_blocked {
+            self.end_fault(AddressScope::Public, sent, now);
+        }
     }
 
     /// Updates a target's state from a probe result. Returns the probed address, or `None` if the
     /// result can't be used as evidence of whether the agent's network works.
     fn update_peer(&mut self, observation: Observation) -> Option<Address> {
-        let Observation { target, ip, response, started } = observation;
+        let Observation { target, ip, response, started, .. } = observation;
         let peer = self.peers.target(target)?;
         let previous = peer.latest.replace(response);
         let ip = ip.map(|ip| ip.to_canonical()).filter(|_| response != Response::Inconclusive);
@@ -322,6 +431,14 @@ impl<T> PathMonitor<T> {
         if scope == AddressScope::Own {
             return;
         }
+        self.uses_network = true;
+        let is_message = matches!(contact, Contact::ManagerMessage | Contact::AgentMessage);
+        if is_message && scope == AddressScope::Public {
+            self.record_proof(now, now);
+        }
+        if contact == Contact::ManagerMessage {
+            self.offer_host(address, now);
+        }
         let is_new_manager = known_scope.is_none() && contact != Contact::AgentMessage;
         if is_new_manager || contact == Contact::ManagerUnanswered {
             // Evaluate the network again as soon as possible.
@@ -343,6 +460,7 @@ impl<T> PathMonitor<T> {
         self.overruled_until = now.after(OVERRULED_FOR);
         if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
             self.summary.findings.line = None;
+            self.tracer.cancel(Subject::Line);
             let findings = Findings { is_overruled: true, ..self.summary.findings };
             self.actions.push_back(Action::Report(findings));
         }
@@ -352,25 +470,63 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Returns the router pings that are due. The outcome of each must be passed to
+    /// Returns the pings that are due. The outcome of each must be passed to
     /// [`PathMonitor::record_ping`].
     pub fn take_pings(&mut self, now: Mono) -> Vec<HopPing> {
-        if self.references.next_at().is_none_or(|due| due > now) {
+        if self.next_ping_at().is_none_or(|due| due > now) {
             return Vec::new();
         }
         self.choose_destination();
-        self.references.take_due(now)
+        let mut pings = self.references.take_due(now);
+        pings.extend(self.tracer.take_ping(now));
+        if self.round_at().is_some_and(|due| due <= now) {
+            pings.extend(self.meter.take_pings(now));
+            if self.meter.wants_router_pings() {
+                pings.extend(self.references.extra_ping(now));
+            }
+        }
+        pings
+    }
+
+    fn next_ping_at(&self) -> Option<Mono> {
+        [self.references.next_at(), self.tracer.next_at(), self.round_at()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Returns when the next pings that measure the line are due. None are sent while it is down.
+    fn round_at(&self) -> Option<Mono> {
+        self.meter.round_at().filter(|_| !self.is_cut_off(AddressScope::Public))
+    }
+
+    /// Records the outcome of a ping from [`PathMonitor::take_pings`].
+    pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        match ping.purpose {
+            Purpose::Echo | Purpose::ExtraEcho => {
+                if let HopReply::Echo(_) = reply {
+                    self.responses.echo = self.responses.echo.max(Some(ping.sent));
+                }
+                self.meter.record_echo(ping, reply);
+            }
+            Purpose::Trace => self.continue_trace(reply, now),
+            Purpose::Gateway | Purpose::Outer | Purpose::ExtraOuter | Purpose::Search => {
+                self.record_router_ping(ping, reply, now);
+                self.measure_router(ping, reply, now);
+            }
+        }
+        self.advance(now);
     }
 
     /// Records the outcome of a router ping. A reply may end a network fault, and repeated misses
     /// cause other hosts to be probed early to test the network.
-    pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+    fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         let has_replied = self.references.record_outcome(ping, reply, now);
         if has_replied {
             self.record_answer(AddressScope::Private, ping.sent, now);
         }
         match ping.purpose {
-            Purpose::Outer if has_replied => {
+            Purpose::Outer | Purpose::ExtraOuter if has_replied => {
                 // A reply from the ISP's router ends an outage only if the outage was detected by
                 // pinging that router. If the outage was instead inferred from unresponsive hosts,
                 // the fault lies beyond the router, so the reply proves nothing.
@@ -392,7 +548,6 @@ impl<T> PathMonitor<T> {
             // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
-        self.advance(now);
     }
 
     /// Returns the next time at which [`PathMonitor::advance`] or [`PathMonitor::take_pings`]
@@ -400,13 +555,16 @@ impl<T> PathMonitor<T> {
     pub fn next_at(&self) -> Option<Mono> {
         let evaluation = self.evaluate_at.map(|at| at.max(self.evaluate_not_before));
         let query = self.wants_query.then_some(self.query_at);
-        [evaluation, query, self.repeat_at, self.references.next_at()].into_iter().flatten().min()
+        let addresses = self.uses_network.then_some(self.addresses_due);
+        let records = [self.repeat_at, self.meter.period_end(), addresses];
+        [evaluation, query, self.next_ping_at()].into_iter().chain(records).flatten().min()
     }
 
     /// Performs whichever of these tasks are due:
     ///
     /// - Re-evaluating the state of the LAN and the internet connection.
     /// - Repeating the report of an ongoing outage.
+    /// - Recording the line's quality and addresses.
     /// - Incrementing `summary.queries`, which tells the agent to test its connections to managers.
     pub fn advance(&mut self, now: Mono) {
         if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
@@ -420,6 +578,7 @@ impl<T> PathMonitor<T> {
             self.repeat_at = Some(now.after(REPEAT_INTERVAL));
             self.actions.push_back(Action::Report(self.summary.findings));
         }
+        self.advance_line(now);
         if self.wants_query && now >= self.query_at {
             self.wants_query = false;
             self.query_at = now.after(POLL_INTERVAL);
@@ -437,7 +596,9 @@ impl<T> PathMonitor<T> {
         if scope == AddressScope::Public {
             self.line.answered = self.line.answered.max(Some(sent));
             self.references.record_public_answer(sent, now);
-            self.end_fault(AddressScope::Public, sent, now);
+            if !self.is_blocked {
+                self.end_fault(AddressScope::Public, sent, now);
+            }
             self.summary.is_known = true;
         } else {
             // The LAN worked at `sent`, so ignore the gateway pings that were missed until then.
@@ -458,11 +619,17 @@ impl<T> PathMonitor<T> {
         if let Some(fault) = part.suspected.take_if(|fault| fault.since <= sent) {
             part.interruption = Some(Interruption { fault, until: now, is_lan });
         }
-        if part.fault.take_if(|fault| fault.since <= sent).is_none() {
+        let Some(fault) = part.fault.take_if(|fault| fault.since <= sent) else {
             return;
-        }
+        };
         part.recovered = now;
-        if is_lan {
+        self.meter.discard_outage(fault.since, now);
+        if !is_lan {
+            self.end_trace(Subject::Line);
+            if std::mem::take(&mut self.is_blocked) {
+                self.unblocked_at = now;
+            }
+        } else {
             // The LAN has recovered. Discard the earlier missed pings to the ISP's router: the LAN
             // fault explains them, so they reveal nothing about the internet connection.
             self.references.outer.count_from(now);
@@ -490,6 +657,7 @@ impl<T> PathMonitor<T> {
         self.peers.expire_contacts(self.line.answered.unwrap_or_default());
         let peers = &self.peers;
         self.references.retain_search(|ip| peers.addresses().any(|address| address.ip == ip));
+        self.meter.retain_hosts(|ip| peers.addresses().any(|address| address.ip == ip));
         let Some(route) = self.references.route else {
             return;
         };
@@ -512,6 +680,7 @@ impl<T> PathMonitor<T> {
             // left. This happens when all affected targets have been removed. The outage would
             // otherwise last forever, because no response could arrive to end it.
             if self.part(scope).fault.is_some()
+                && !self.is_blocked
                 && !self.references.is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
             {
@@ -525,6 +694,7 @@ impl<T> PathMonitor<T> {
         };
         self.judge_part(AddressScope::Private, &censuses, now);
         self.judge_part(AddressScope::Public, &censuses, now);
+        self.judge_blockade(now);
         self.release_held(&censuses, now);
         self.ask_witnesses(AddressScope::Private, now);
         self.ask_witnesses(AddressScope::Public, now);
@@ -627,6 +797,35 @@ impl<T> PathMonitor<T> {
         self.part_mut(scope).suspected = self.fault_of(scope, decide(&worst_case), censuses);
     }
 
+    /// Checks whether the line is blocked, and asks for the evidence that is missing.
+    fn judge_blockade(&mut self, now: Mono) {
+        if self.is_blocked && self.peers.standings().all(|(_, standing)| standing.failures == 0) {
+            // The targets that had stopped working have been removed.
+            self.end_fault(AddressScope::Public, now, now);
+        }
+        self.may_be_blocked = false;
+        if self.is_cut_off(AddressScope::Public) {
+            return;
+        }
+        let responses = Responses { any: self.line.answered, ..self.responses };
+        let recovered = self.recovered(AddressScope::Public);
+        let failures_min = if self.meter.is_lossy() { LOSSY_MISSES_MIN } else { 1 };
+        match blockade::assess(&self.peers, responses, recovered, failures_min, now) {
+            Blockade::Absent => {}
+            Blockade::Possible { witnesses } => {
+                self.may_be_blocked = true;
+                self.wants_query = true;
+                self.meter.request_round();
+                self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
+            }
+            Blockade::Certain { since } => {
+                self.line.fault = Some(Fault { since, evidence: PathEvidence::Networks });
+                self.line.suspected = None;
+                self.is_blocked = true;
+            }
+        }
+    }
+
     /// Returns the LAN or internet fault that `verdict` implies for addresses in `scope`, if any.
     fn fault_of(
         &self,
@@ -678,6 +877,9 @@ impl<T> PathMonitor<T> {
             is_guessing,
             is_overruled: false,
         };
+        if findings.line.is_some() && self.summary.findings.line.is_none() {
+            self.trace_line();
+        }
         if findings != self.summary.findings {
             self.summary.findings = findings;
             self.actions.push_back(Action::Report(findings));

@@ -7,12 +7,13 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::blockade::Standing;
 use super::decision::{Tally, WIDESPREAD_MIN};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
-const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a manager or remote agent is remembered after the last contact with it. The age of a
 /// contact is measured against the latest response from any public address rather than the current
 /// time, so that contacts don't expire during an internet outage.
@@ -22,7 +23,7 @@ const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
 const CONTACTS_MAX: usize = 32;
 /// When a target does not respond, up to this many other targets are probed ahead of schedule to
 /// test whether the agent's network works.
-const WITNESSES_MAX: usize = 3;
+pub(super) const WITNESSES_MAX: usize = 3;
 
 /// What a probe reveals about the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,6 +64,8 @@ pub(super) struct TargetPeer {
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
     /// the agent's own network.
     pub counted: u32,
+    /// `None` unless the target has worked at a public address.
+    pub standing: Option<Standing>,
 }
 
 #[derive(Debug)]
@@ -73,6 +76,8 @@ struct ContactPeer {
     /// postpones this time, so it may be in the future.
     silent_since: Mono,
     active_at: Mono,
+    /// When its last message arrived.
+    heard_at: Option<Mono>,
 }
 
 /// The time period over which a [`Census`] counts responding and unresponsive hosts.
@@ -144,6 +149,10 @@ impl Peers {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
             }
         };
+        let heard_at = match contact {
+            Contact::ManagerMessage | Contact::AgentMessage => Some(now),
+            _ => previous.as_ref().and_then(|previous| previous.heard_at),
+        };
         let was_manager = previous.is_some_and(|previous| previous.is_manager);
         let is_manager = was_manager || contact != Contact::AgentMessage;
         if self.contacts.len() >= CONTACTS_MAX {
@@ -151,7 +160,13 @@ impl Peers {
             let oldest = indices.min_by_key(|index| self.contacts[*index].active_at);
             self.contacts.swap_remove(oldest.unwrap_or(0));
         }
-        self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
+        self.contacts.push(ContactPeer {
+            address,
+            is_manager,
+            silent_since,
+            active_at: now,
+            heard_at,
+        });
     }
 
     /// Forgets the managers and remote agents that have been out of contact for at least
@@ -168,6 +183,20 @@ impl Peers {
         let targets = self.targets.iter().flatten().filter_map(|target| target.address);
         let managers = self.contacts.iter().filter(|contact| contact.is_manager);
         targets.chain(managers.map(|contact| contact.address))
+    }
+
+    /// Returns the index and standing of each target that has worked at a public address.
+    pub fn standings(&self) -> impl Iterator<Item = (usize, Standing)> {
+        let targets = self.targets.iter().enumerate();
+        targets.filter_map(|(index, target)| Some((index, target.as_ref()?.standing?)))
+    }
+
+    /// Returns the public addresses of managers and remote agents, with the time of the last message
+    /// from each.
+    pub fn public_contacts(&self) -> impl Iterator<Item = (IpAddr, Mono)> {
+        let contacts = self.contacts.iter();
+        let public = contacts.filter(|contact| contact.address.scope == AddressScope::Public);
+        public.filter_map(|contact| Some((contact.address.ip, contact.heard_at?)))
     }
 
     pub fn are_all_probed(&self) -> bool {
@@ -368,10 +397,10 @@ impl Count {
 /// A set of addresses that stops growing at [`WIDESPREAD_MIN`] entries, because that many are
 /// enough to indicate a network outage.
 #[derive(Default)]
-struct Distinct(Vec<IpAddr>);
+pub(super) struct Distinct(pub Vec<IpAddr>);
 
 impl Distinct {
-    fn insert(&mut self, ip: IpAddr) {
+    pub fn insert(&mut self, ip: IpAddr) {
         if self.0.len() < WIDESPREAD_MIN && !self.0.contains(&ip) {
             self.0.push(ip);
         }
@@ -379,7 +408,7 @@ impl Distinct {
 }
 
 /// Returns the /16 network of an IPv4 address, or the /32 network of an IPv6 address.
-fn network_of(ip: IpAddr) -> IpAddr {
+pub(super) fn network_of(ip: IpAddr) -> IpAddr {
     match ip {
         IpAddr::V4(v4) => IpAddr::V4((u32::from(v4) >> 16 << 16).into()),
         IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 96 << 96).into()),

@@ -9,6 +9,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::LOSSY_MISSES_MIN;
 use super::decision::Reference;
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
@@ -25,6 +26,8 @@ const MISSES_MIN: u32 = 3;
 /// used to test the network. Without this limit, the missed pings would cause a target's next real
 /// outage to be blamed on the network.
 const CONTRADICTIONS_MAX: u32 = 3;
+/// The same while the line is lossy, or while extra pings may exceed the router's rate limit.
+const LOSSY_CONTRADICTIONS_MAX: u32 = 12;
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
 /// The initial delay before retrying a failed search for the ISP's router. It doubles after each
@@ -49,6 +52,13 @@ pub(super) enum Purpose {
     Gateway,
     Outer,
     Search,
+    /// A ping that reaches its destination, to measure the line.
+    Echo,
+    /// Like `Echo`, sent only because the line seems to be losing packets.
+    ExtraEcho,
+    /// Like `Outer`, sent for the same reason. A miss is no evidence of an outage.
+    ExtraOuter,
+    Trace,
 }
 
 /// A TTL-limited ping that is due.
@@ -61,14 +71,20 @@ pub(crate) struct HopPing {
     pub(super) purpose: Purpose,
 }
 
+impl HopPing {
+    pub fn starts_trace(&self) -> bool {
+        self.purpose == Purpose::Trace && self.ttl == 1
+    }
+}
+
 /// The outcome of a [`HopPing`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HopReply {
     TimeExceeded(IpAddr),
     /// The router at this address replied that it has no route to the destination.
     Unreachable(IpAddr),
-    /// The destination itself replied.
-    Echo,
+    /// The destination itself replied, with this round-trip time.
+    Echo(Duration),
     Lost,
     /// The host lacked the resources to send the ping.
     NotSent,
@@ -131,8 +147,8 @@ impl Point {
         }
     }
 
-    fn state(&self, since: Mono) -> Reference {
-        if self.misses >= MISSES_MIN {
+    fn state(&self, since: Mono, misses_min: u32) -> Reference {
+        if self.misses >= misses_min {
             Reference::Silent
         } else if self.replied >= Some(since) {
             Reference::Answers
@@ -164,6 +180,8 @@ pub(super) struct ReferencePoints {
     pub gateway: Point,
     pub outer: Point,
     period: Duration,
+    /// Whether missed pings are to be expected although the line is up.
+    pub expects_misses: bool,
     last_round: Mono,
     next_round: Mono,
     /// The earliest time at which another round of pings may be sent ahead of schedule.
@@ -188,6 +206,7 @@ impl ReferencePoints {
             gateway: Point::default(),
             outer: Point::default(),
             period: PERIOD_MAX,
+            expects_misses: false,
             last_round: Mono(0),
             next_round: Mono(0),
             early_round_at: Mono(0),
@@ -205,6 +224,35 @@ impl ReferencePoints {
         self.next_round = self.next_round.min(self.last_round.after(self.period));
     }
 
+    /// Returns an extra ping of the ISP's router, unless a regular one is too close.
+    pub fn extra_ping(&self, now: Mono) -> Option<HopPing> {
+        if now < self.earliest_ping() || self.next_round.since(now) < PERIOD_MIN {
+            return None;
+        }
+        Some(HopPing {
+            destination: self.destination?,
+            ttl: self.route?.outer_ttl as u8,
+            timeout: TIMEOUT_MAX,
+            sent: now,
+            purpose: Purpose::ExtraOuter,
+        })
+    }
+
+    /// Returns whether no router is known because the last search has failed.
+    pub fn has_given_up(&self) -> bool {
+        self.route.is_none() && self.search.is_none() && self.failed_destination.is_some()
+    }
+
+    /// Returns whether the ISP's router has missed its latest ping.
+    pub fn is_missing_outer(&self) -> bool {
+        self.is_in_use() && self.outer.misses > 0
+    }
+
+    /// Searches for the ISP's router again, after the next response from a public address.
+    pub fn request_search(&mut self) {
+        self.search_at.get_or_insert(Mono(0));
+    }
+
     pub fn is_in_use(&self) -> bool {
         self.route.is_some() && self.destination.is_some()
     }
@@ -216,18 +264,21 @@ impl ReferencePoints {
 
     pub fn gateway_state(&self, since: Mono) -> Reference {
         let is_usable = self.is_in_use() && self.route.is_some_and(|route| route.has_gateway);
-        if is_usable { self.gateway.state(since) } else { Reference::Missing }
+        if is_usable { self.gateway.state(since, MISSES_MIN) } else { Reference::Missing }
     }
 
     pub fn outer_state(&self, since: Mono) -> Reference {
-        if self.is_in_use() { self.outer.state(since) } else { Reference::Missing }
+        // With a long period, extra pings between the regular ones rule out bad luck.
+        let needs_more = self.expects_misses && self.period < PERIOD_MAX / 2;
+        let misses_min = if needs_more { LOSSY_MISSES_MIN } else { MISSES_MIN };
+        if self.is_in_use() { self.outer.state(since, misses_min) } else { Reference::Missing }
     }
 
     /// Changes the destination of the TTL-limited pings, and requests a new search for the ISP's
     /// router. The current TTLs remain in use until that search finishes.
     pub fn set_destination(&mut self, destination: Option<IpAddr>) {
         self.destination = destination;
-        self.search_at.get_or_insert(Mono(0));
+        self.request_search();
     }
 
     /// Records a response from a public address to a request that was sent at `sent`.
@@ -334,6 +385,12 @@ impl ReferencePoints {
                 self.continue_search(ping, reply, now);
                 false
             }
+            Purpose::ExtraOuter => {
+                let HopReply::TimeExceeded(router) = reply else { return false };
+                self.outer.record_reply(router, ping.sent);
+                true
+            }
+            Purpose::Echo | Purpose::ExtraEcho | Purpose::Trace => false,
         }
     }
 
@@ -380,12 +437,14 @@ impl ReferencePoints {
             HopReply::Unreachable(router) if self.outer.router == Some(router) => router,
             HopReply::Unreachable(_) | HopReply::Lost => {
                 self.outer.record_miss(ping.sent);
-                if self.outer.contradictions >= CONTRADICTIONS_MAX {
+                let contradictions_max =
+                    if self.expects_misses { LOSSY_CONTRADICTIONS_MAX } else { CONTRADICTIONS_MAX };
+                if self.outer.contradictions >= contradictions_max {
                     self.forget_route();
                 }
                 return false;
             }
-            HopReply::Echo | HopReply::Unusable => {
+            HopReply::Echo(_) | HopReply::Unusable => {
                 self.forget_route();
                 return false;
             }
@@ -396,7 +455,7 @@ impl ReferencePoints {
         if !is_provider_address(router) {
             // Schedule a new search for the ISP's first router. The router at this hop now has a
             // private address, so the ISP's router must be farther away.
-            self.search_at.get_or_insert(Mono(0));
+            self.request_search();
         }
         true
     }
@@ -433,7 +492,7 @@ impl ReferencePoints {
             HopReply::Lost | HopReply::Unreachable(_) => {}
             // The ping reached its destination or could not be sent. Trying a greater TTL won't
             // find the ISP's router in either case, so end the search.
-            HopReply::Echo | HopReply::NotSent | HopReply::Unusable => search.ttl = TTL_MAX,
+            HopReply::Echo(_) | HopReply::NotSent | HopReply::Unusable => search.ttl = TTL_MAX,
         }
 
         if search.ttl < TTL_MAX {
@@ -471,7 +530,7 @@ impl ReferencePoints {
 }
 
 /// Returns whether `router` has a public or carrier-NAT (RFC 6598) address.
-fn is_provider_address(router: IpAddr) -> bool {
+pub(super) fn is_provider_address(router: IpAddr) -> bool {
     let is_shared = matches!(router, IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]));
     is_shared || AddressScope::classify(router, |_| false) == AddressScope::Public
 }

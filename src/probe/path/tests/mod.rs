@@ -1,5 +1,7 @@
 //! Tests the decision's truth table, and the monitor in a small network that fails on a script.
 
+mod line;
+
 use std::ops::Range;
 
 use super::*;
@@ -100,6 +102,19 @@ fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
 
+fn observation(target: usize, ip: IpAddr, is_answered: bool, started: Mono) -> Observation {
+    Observation {
+        target,
+        ip: Some(ip),
+        port: 22,
+        response: if is_answered { Response::Answered } else { Response::Unanswered },
+        is_rejected: false,
+        first_packet: None,
+        slow_ip: None,
+        started,
+    }
+}
+
 fn home_routers(ping: &HopPing) -> HopReply {
     HopReply::TimeExceeded(ip(if ping.ttl == 1 { "192.168.1.1" } else { "198.51.100.1" }))
 }
@@ -165,8 +180,7 @@ impl Scenario {
                 }
                 if probes[target].is_none() && due[target] <= now.0 {
                     let is_up = self.is_reachable(*ip, second) && !down.contains(&second);
-                    let response = if is_up { Response::Answered } else { Response::Unanswered };
-                    let probe = Observation { target, ip: Some(*ip), response, started: now };
+                    let probe = observation(target, *ip, is_up, now);
                     probes[target] = Some((now.0 + if is_up { STEP } else { 18 * STEP }, probe));
                     due[target] = now.0 + self.interval_s * S;
                 }
@@ -201,6 +215,7 @@ impl Scenario {
                     Action::Record { result, .. } => outcome.counted[result.target] += 1,
                     Action::ProbeWitness(target) | Action::Recheck(target) => due[target] = now.0,
                     Action::Report(findings) => outcome.reports.push((second, findings)),
+                    Action::Quality(_) | Action::Addresses(_) | Action::Trace(_) => {}
                 }
             }
         }
@@ -465,7 +480,10 @@ fn the_outer_point_is_the_first_provider_address_beyond_the_gateway() {
             |ping| if (2..5).contains(&ping.ttl) { HopReply::Lost } else { home_routers(ping) },
             Some(5),
         ),
-        (|ping| if ping.ttl > 1 { HopReply::Echo } else { home_routers(ping) }, None),
+        (
+            |ping| if ping.ttl > 1 { HopReply::Echo(Duration::ZERO) } else { home_routers(ping) },
+            None,
+        ),
         (|_| HopReply::Unreachable(ip("198.51.100.1")), None),
         (|_| exceeded("10.0.0.1"), None),
         (|_| HopReply::Unusable, None),
@@ -483,7 +501,8 @@ fn the_outer_point_is_the_first_provider_address_beyond_the_gateway() {
 fn pings_follow_the_shortest_interval_within_limits() {
     for (interval_s, expected) in [(0, 370..400), (3, 125..140), (10, 38..45), (120, 38..45)] {
         let outcome = Scenario { interval_s, line_down: 100..200, ..Scenario::new(&[WEB]) }.run();
-        let outer: Vec<&HopPing> = outcome.pings.iter().filter(|ping| ping.ttl == 2).collect();
+        let pings = outcome.pings.iter().filter(|ping| ping.purpose != Purpose::Trace);
+        let outer: Vec<&HopPing> = pings.filter(|ping| ping.ttl == 2).collect();
         assert!(expected.contains(&outer.len()), "every {interval_s}s: {}", outer.len());
         assert!(outer.windows(2).all(|pair| pair[1].sent.0 - pair[0].sent.0 >= S));
     }
@@ -496,13 +515,13 @@ fn pings_only_go_towards_allowed_public_addresses_of_targets_and_managers() {
     let reach = AddressFilter::parse(["192.168.0.0/16"].into_iter(), [].into_iter()).unwrap();
     for scenario in [
         Scenario { saved, ..Scenario::new(&DEVICES) },
-        Scenario { saved, contact: manager, reach, ..Scenario::new(&[NAS]) },
+        Scenario { saved, contact: manager, reach: reach.clone(), ..Scenario::new(&[NAS]) },
         Scenario {
             saved,
             contact: Some((ip(WEB), Contact::AgentMessage)),
             ..Scenario::new(&[NAS])
         },
-        Scenario::new(&[NAS]).with_dead(&[WEB], ALWAYS),
+        Scenario { reach: reach.clone(), ..Scenario::new(&[NAS]) }.with_dead(&[WEB], ALWAYS),
     ] {
         assert_eq!(scenario.run().pings, []);
     }
@@ -513,8 +532,7 @@ fn pings_stop_when_the_last_public_target_is_removed() {
     let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false });
     let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, saved);
     monitor.reset_target(0, true);
-    let response = Response::Answered;
-    let probe = Observation { target: 0, ip: Some(ip(WEB)), response, started: Mono(S) };
+    let probe = observation(0, ip(WEB), true, Mono(S));
     monitor.record_result(probe, (), Mono(S));
     assert!(monitor.next_at().is_some());
     monitor.reset_target(0, false);
@@ -536,9 +554,7 @@ fn an_ongoing_fault_is_reported_again_every_half_hour() {
         monitor.reset_target(target, true);
     }
     for (target, address) in DEVICES.into_iter().enumerate() {
-        let response = Response::Unanswered;
-        let probe = Observation { target, ip: Some(ip(address)), response, started: Mono(S) };
-
+        let probe = observation(target, ip(address), false, Mono(S));
         monitor.record_result(probe, (), Mono(2 * S));
     }
     let mut reports = 0;

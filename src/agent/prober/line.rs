@@ -1,0 +1,103 @@
+//! Connects the prober to the evidence that [`crate::probe::path`] gathers about the line: records
+//! it, saves it across restarts, and reports it to managers.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::unresponsive::wall_at;
+use super::{PoolState, Prober, lock};
+use crate::model::line::{LineEvidence, LineQuality, LineSettings, LineStatus, Trace};
+use crate::model::{Measurement, Mono, Sample, Target};
+use crate::net::listen;
+use crate::probe::path::{FirstPacket, LineState, Quality, Subject, TracedPath};
+use crate::sys::files::StateFile;
+use crate::sys::{clock, log};
+
+/// How often to look up this host's own addresses, which DHCP may change.
+const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The file that holds the [`LineState`].
+pub(super) struct LineFile {
+    file: StateFile,
+    pub saved: LineState,
+}
+
+impl LineFile {
+    pub fn load(dir: &Path) -> LineFile {
+        let file = StateFile::new(dir.join("line.json"), "the state of a line");
+        // Ignore a missing or unusable file, because everything in it can be learned again.
+        let saved = file.load().inspect_err(|error| log::line(error)).unwrap_or_default();
+        LineFile { file, saved: saved.unwrap_or_default() }
+    }
+
+    /// Saves `state` if it has changed. If saving fails, the next call tries again.
+    pub fn update(&mut self, state: LineState) {
+        if state != self.saved && self.file.save(&state).is_ok() {
+            self.saved = state;
+        }
+    }
+}
+
+impl PoolState {
+    /// Tells the monitor this host's own addresses, unless it was told recently.
+    pub(super) fn refresh_own_addresses(&mut self, now: Mono) {
+        if now >= self.own_addresses_due {
+            self.own_addresses_due = now.after(OWN_ADDRESSES_INTERVAL);
+            self.path.set_own_addresses(listen::own_addresses());
+        }
+    }
+}
+
+impl Prober {
+    pub(crate) fn configure_line(&self, settings: LineSettings) {
+        self.update_path(|path, now| path.configure_line(settings, now));
+    }
+
+    pub(crate) fn line_status(&self) -> LineStatus {
+        let pool = lock(&self.pool);
+        let summary = pool.path.summary();
+        LineStatus {
+            quality: pool.path.quality(clock::mono()).map(line_quality),
+            addresses: summary.line.addresses,
+            threshold: summary.line.threshold,
+            cannot_trace: summary.cannot_trace,
+        }
+    }
+
+    /// Writes one record for each failure that `path` explains.
+    pub(super) fn record_trace(&self, pool: &PoolState, path: TracedPath) {
+        let TracedPath { subjects, destination, hops } = path;
+        for subject in subjects {
+            let target = match subject {
+                Subject::Line => None,
+                Subject::Target(index) => match pool.schedule.targets().nth(index).flatten() {
+                    Some(target) => Some(target.name.clone()),
+                    None => continue,
+                },
+            };
+            let trace = Trace { target, destination, hops: hops.clone() };
+            self.recorder.record_line(LineEvidence::Trace(trace));
+        }
+    }
+}
+
+pub(super) fn line_quality(quality: Quality) -> LineQuality {
+    LineQuality { degraded: quality.degraded.map(wall_at), ..quality.figures }
+}
+
+/// Returns what happened to the first packet that a probe sent to the address in its result, if the
+/// result shows that.
+pub(super) fn first_packet(target: &Target, sample: &Sample) -> Option<FirstPacket> {
+    let measurement = sample.measurement()?;
+    // A name may have several addresses, so only with a literal one is a second attempt a retry.
+    let has_retried = sample.tries > 1 && target.address.literal().is_some();
+    Some(match measurement {
+        _ if has_retried || measurement.retransmissions() > 0 => FirstPacket::Lost,
+        Measurement::Unanswered(_) => FirstPacket::Lost,
+        Measurement::Connected(us) => FirstPacket::Answered(Some(us)),
+        // A name server, unlike a pinged host, may have to ask others before it replies.
+        Measurement::Answered(_) => {
+            FirstPacket::Answered(sample.phases.first_byte.filter(|_| !target.kind.has_port()))
+        }
+    })
+}

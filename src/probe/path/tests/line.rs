@@ -1,0 +1,547 @@
+//! Tests the evidence about the line, on a line that loses packets at random or is blocked.
+//!
+//! `TCPMON_LINE_SEEDS` sets the number of runs behind each statistical claim.
+
+use super::*;
+use crate::model::line::{LineQuality, LineSettings, LossThreshold};
+use crate::sim::setting;
+use crate::sys::clock::simulated::SeededRng;
+
+const MANAGER: &str = "198.19.0.1";
+const PROVIDER: &str = "198.51.100.1";
+const DAY_S: u64 = 86_400;
+/// The hop at which the public hosts are.
+const DISTANCE: u8 = 5;
+/// A receiver's default `group_wait`, which passes before anything is announced.
+const GROUP_WAIT_S: u64 = 30;
+/// The bytes of an IPv4 ping and a router's reply, which quotes it.
+const PING_BYTES: u64 = 84 + 112;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Block {
+    /// A portal accepts connections to port 80, and nothing else passes.
+    Portal,
+    /// A portal with the wrong certificate answers port 443, too.
+    TlsPortal,
+    /// A firewall refuses every connection.
+    Refusal,
+}
+
+#[derive(Debug, Clone)]
+struct Host {
+    ip: IpAddr,
+    port: u16,
+    /// The host's own loss, in percent.
+    loss: u64,
+    answers_echo: bool,
+    down: Range<u64>,
+    /// When the host answers with errors.
+    broken: Range<u64>,
+}
+
+fn host(address: &str, port: u16) -> Host {
+    Host { ip: ip(address), port, loss: 0, answers_echo: true, down: NEVER, broken: NEVER }
+}
+
+/// An agent behind a line, and the seconds in which things happen to that line.
+#[derive(Debug, Clone)]
+struct Line {
+    hosts: Vec<Host>,
+    has_manager: bool,
+    interval_s: u64,
+    length_s: u64,
+    /// The loss in percent, and when it applies.
+    loss: (u64, Range<u64>),
+    cuts: Vec<Range<u64>>,
+    block: (Block, Range<u64>),
+    /// The minimum time between the provider's replies.
+    router_limit_s: u64,
+    reports_routers: bool,
+    threshold: LossThreshold,
+}
+
+/// What the monitor did on a [`Line`]. Times are in seconds.
+#[derive(Debug, Default)]
+struct Log {
+    outcome: Outcome,
+    qualities: Vec<(u64, Quality)>,
+    traces: Vec<(u64, TracedPath)>,
+    /// The longest time for which a result was held back.
+    longest_hold: Duration,
+    /// Each target's current number of consecutive failures that count, and the greatest of all.
+    streaks: BTreeMap<usize, usize>,
+    longest_streak: usize,
+    cannot_trace: bool,
+}
+
+enum Event {
+    Probe(usize),
+    Result(Observation),
+    Reply(HopPing, HopReply),
+    Keepalive,
+}
+
+struct Run<'l> {
+    line: &'l Line,
+    rng: SeededRng,
+    monitor: PathMonitor<(Observation, Mono)>,
+    events: Vec<(Mono, Event)>,
+    router_replies_at: Mono,
+    log: Log,
+}
+
+impl Line {
+    fn new(hosts: &[Host]) -> Line {
+        Line {
+            hosts: hosts.to_vec(),
+            has_manager: false,
+            interval_s: 10,
+            length_s: 900,
+            loss: (0, NEVER),
+            cuts: Vec::new(),
+            block: (Block::Portal, NEVER),
+            router_limit_s: 0,
+            reports_routers: true,
+            threshold: LossThreshold::default(),
+        }
+    }
+
+    /// The smallest sites that can confirm loss, and a larger one.
+    fn sites() -> [Line; 3] {
+        let many = (1..=12).map(|number| host(&format!("192.{number}.2.10"), 443));
+        [
+            Line::new(&[host(NAS, 80), host(WEB, 443)]),
+            Line { has_manager: true, ..Line::new(&[host(NAS, 80)]) },
+            Line { has_manager: true, ..Line::new(&many.collect::<Vec<_>>()) },
+        ]
+    }
+
+    fn run(&self, seed: u64) -> Log {
+        let mut monitor = PathMonitor::default();
+        monitor.set_own_addresses(vec![ip("192.168.1.5"), ip("2001:db8:1:1::5")]);
+        monitor.set_shortest_interval(Duration::from_secs(self.interval_s));
+        monitor.configure_line(LineSettings { threshold: self.threshold, public: None }, Mono(0));
+        let mut rng = SeededRng::new(seed);
+        let mut events = Vec::new();
+        for index in 0..self.hosts.len() {
+            monitor.reset_target(index, true);
+            events.push((Mono(S + rng.below(self.interval_s * S)), Event::Probe(index)));
+        }
+        events.extend(self.has_manager.then_some((Mono(S), Event::Keepalive)));
+        let zeros = vec![0; self.hosts.len()];
+        let outcome = Outcome { counted: zeros.clone(), excused: zeros, ..Outcome::default() };
+        let log = Log { outcome, ..Log::default() };
+        Run { line: self, rng, monitor, events, router_replies_at: Mono(0), log }.finish()
+    }
+}
+
+impl Run<'_> {
+    fn finish(mut self) -> Log {
+        let mut now = Mono(S);
+        while now.0 < self.line.length_s * S {
+            while let Some(index) = self.events.iter().position(|(at, _)| *at <= now) {
+                let (_, event) = self.events.swap_remove(index);
+                self.handle(event, now);
+            }
+            self.monitor.advance(now);
+            for ping in self.monitor.take_pings(now) {
+                let reply = self.reply(&ping);
+                let takes = if reply == HopReply::Lost { ping.timeout } else { ms(20) };
+                self.events.push((now.after(takes), Event::Reply(ping, reply)));
+                self.log.outcome.pings.push(ping);
+            }
+            while let Some(action) = self.monitor.next_action() {
+                self.carry_out(action, now);
+            }
+            let times = self.events.iter().map(|(at, _)| *at).chain(self.monitor.next_at());
+            now = times.min().unwrap().max(now.after(ms(1)));
+        }
+        self.log.cannot_trace = self.monitor.summary().cannot_trace;
+        self.log
+    }
+
+    fn handle(&mut self, event: Event, now: Mono) {
+        match event {
+            Event::Probe(target) => self.probe(target, now),
+            Event::Result(result) => {
+                let due = result.started.after(Duration::from_secs(self.line.interval_s));
+                self.events.push((due.max(now), Event::Probe(result.target)));
+                self.monitor.record_result(result, (result, now), now);
+            }
+            Event::Reply(ping, reply) => self.monitor.record_ping(&ping, reply, now),
+            Event::Keepalive => {
+                let arrives = self.passes(now) && !self.is_blocked(now);
+                if arrives {
+                    self.monitor.record_contact(ip(MANAGER), Contact::ManagerMessage, now);
+                }
+                let delay = ms(if arrives { 10_000 } else { 1000 });
+                self.events.push((now.after(delay), Event::Keepalive));
+            }
+        }
+    }
+
+    fn carry_out(&mut self, action: Action<(Observation, Mono)>, now: Mono) {
+        let log = &mut self.log;
+        match action {
+            Action::Record { result: (result, finished), is_excused } => {
+                log.longest_hold = log.longest_hold.max(now.since(finished));
+                let streak = log.streaks.entry(result.target).or_default();
+                let counts = !is_excused && result.response == Response::Unanswered;
+                *streak = if counts { *streak + 1 } else { 0 };
+                log.longest_streak = log.longest_streak.max(*streak);
+                if is_excused {
+                    log.outcome.excused[result.target] += 1;
+                } else if result.response != Response::Answered || result.is_rejected {
+                    log.outcome.counted[result.target] += 1;
+                }
+            }
+            Action::ProbeWitness(target) | Action::Recheck(target) => {
+                for (at, event) in &mut self.events {
+                    if matches!(event, Event::Probe(index) if *index == target) {
+                        *at = now;
+                    }
+                }
+            }
+            Action::Report(findings) => log.outcome.reports.push((now.0 / S, findings)),
+            Action::Quality(quality) => log.qualities.push((now.0 / S, quality)),
+            Action::Trace(path) => log.traces.push((now.0 / S, path)),
+            Action::Addresses(_) => {}
+        }
+    }
+
+    fn is_blocked(&self, now: Mono) -> bool {
+        self.line.block.1.contains(&(now.0 / S))
+    }
+
+    /// Returns whether a packet and its reply cross the line.
+    fn passes(&mut self, now: Mono) -> bool {
+        let (percent, lossy) = &self.line.loss;
+        let is_lost = lossy.contains(&(now.0 / S)) && self.rng.below(100) < *percent;
+        !is_lost && !self.line.cuts.iter().any(|cut| cut.contains(&(now.0 / S)))
+    }
+
+    fn reaches(&mut self, host: &Host, now: Mono) -> bool {
+        let is_in_lan = [NAS, "2001:db8:1:1::10"].map(ip).contains(&host.ip);
+        (is_in_lan || (self.passes(now) && !self.is_blocked(now)))
+            && self.rng.below(100) >= host.loss
+            && !host.down.contains(&(now.0 / S))
+    }
+
+    /// Starts a probe, which sends a second packet if the first is lost.
+    fn probe(&mut self, target: usize, now: Mono) {
+        let host = &self.line.hosts[target];
+        let is_intercepted = self.is_blocked(now) && host.ip != ip(NAS);
+        let interception = match (self.line.block.0, host.port) {
+            _ if !is_intercepted => None,
+            (Block::Refusal, _) | (Block::TlsPortal, 443) => Some(true),
+            (_, 80) => Some(false),
+            _ => None,
+        };
+        let is_prompt = interception.is_some() || self.reaches(host, now);
+        let is_answered = is_prompt || self.reaches(host, now);
+        let round_trip_us = 1000 * u64::from(host.port % 7) + 20_000 + self.rng.below(3000);
+        let packet =
+            if is_prompt { FirstPacket::Answered(Some(round_trip_us)) } else { FirstPacket::Lost };
+        let is_broken = is_answered && host.broken.contains(&(now.0 / S));
+        let result = Observation {
+            port: host.port,
+            is_rejected: interception.unwrap_or(is_broken),
+            first_packet: Some(packet),
+            ..observation(target, host.ip, is_answered, now)
+        };
+        self.events.push((now.after(ms(if is_prompt { 20 } else { 900 })), Event::Result(result)));
+    }
+
+    fn reply(&mut self, ping: &HopPing) -> HopReply {
+        let now = ping.sent;
+        if ping.ttl >= DISTANCE {
+            let mut hosts = self.line.hosts.iter();
+            let host = hosts.find(|host| host.ip == ping.destination).cloned();
+            let host = host.unwrap_or_else(|| self::host(MANAGER, 0));
+            let replies = host.answers_echo && self.reaches(&host, now);
+            return if replies { HopReply::Echo(ms(25)) } else { HopReply::Lost };
+        }
+        let router = match ping.ttl {
+            _ if !self.line.reports_routers && ping.starts_trace() => return HopReply::Unusable,
+            _ if !self.line.reports_routers => return HopReply::Lost,
+            1 => ip("192.168.1.1"),
+            _ if !self.passes(now) => return HopReply::Lost,
+            2 if now < self.router_replies_at => return HopReply::Lost,
+            2 => {
+                self.router_replies_at = now.after(Duration::from_secs(self.line.router_limit_s));
+                ip(PROVIDER)
+            }
+            _ if self.is_blocked(now) => return HopReply::Lost,
+            ttl => IpAddr::from([198, 18, 0, ttl]),
+        };
+        HopReply::TimeExceeded(router)
+    }
+}
+
+impl Log {
+    /// Returns the seconds at which the line became degraded and recovered, alternately.
+    fn changes(&self) -> Vec<u64> {
+        let mut changes = Vec::new();
+        for (second, quality) in &self.qualities {
+            if quality.degraded.is_some() != (changes.len() % 2 == 1) {
+                changes.push(*second);
+            }
+        }
+        changes
+    }
+
+    fn figures(&self) -> impl Iterator<Item = LineQuality> {
+        self.qualities.iter().map(|(_, quality)| quality.figures)
+    }
+
+    /// Returns the loss over the whole run, in percent.
+    fn loss(&self) -> f64 {
+        let measured = || self.figures().filter(|figures| figures.sent > 0);
+        let lost_ms: u64 = measured().map(|figures| figures.ms * figures.lost / figures.sent).sum();
+        100.0 * lost_ms as f64 / measured().map(|figures| figures.ms).sum::<u64>() as f64
+    }
+
+    /// Returns the number of pings across the line beyond the regular ones, which are due every
+    /// `interval_s`.
+    fn extra_pings(&self, line: &Line) -> u64 {
+        let pings = self.outcome.pings.iter().filter(|ping| ping.ttl > 1).count() as u64;
+        pings.saturating_sub(line.length_s / line.interval_s)
+    }
+}
+
+fn ms(count: u64) -> Duration {
+    Duration::from_millis(count)
+}
+
+fn seeds(default: u64) -> Range<u64> {
+    1..1 + setting("TCPMON_LINE_SEEDS", default)
+}
+
+#[test]
+fn loss_is_announced_in_time_and_blames_no_target() {
+    for (percent, interval_s, within_s) in [(20, 10, 300), (20, 1, 300), (30, 1, 120)] {
+        for (site, line) in Line::sites().into_iter().enumerate() {
+            let line = Line { loss: (percent, 400..u64::MAX), interval_s, length_s: 800, ..line };
+            let mut delays = Vec::new();
+            for seed in seeds(4) {
+                let log = line.run(seed);
+                let context = format!("{percent}% every {interval_s}s, site {site}, seed {seed}");
+                assert_eq!(log.changes().len(), 1, "{context}");
+                delays.push(log.changes()[0] - 400 + GROUP_WAIT_S);
+                // Until the loss is noticed, a few lost packets look like a short cut.
+                let faults = log.outcome.faults(|findings| findings.line);
+                let is_onset = |seconds: &Range<u64>| {
+                    seconds.end - seconds.start < 30 && seconds.end < log.changes()[0]
+                };
+                assert!(
+                    faults.iter().all(|(_, seconds)| is_onset(seconds)),
+                    "{context}: {faults:?}"
+                );
+                assert!(log.longest_streak < 3, "{context}");
+            }
+            delays.sort_unstable();
+            let [median, slowest] = [delays[delays.len() / 2], delays[delays.len() - 1]];
+            eprintln!("{percent}% every {interval_s}s, site {site}: {median}s, at most {slowest}s");
+            assert!(slowest <= within_s, "{percent}% every {interval_s}s, site {site}: {delays:?}");
+        }
+    }
+}
+
+#[test]
+fn a_day_at_two_percent_is_measured_cheaply_and_not_degraded() {
+    let intervals = if seeds(1).count() > 1 { &[10, 1][..] } else { &[10] };
+    for (site, line) in Line::sites().into_iter().enumerate() {
+        for &interval_s in intervals {
+            let line = Line { loss: (2, ALWAYS), interval_s, length_s: DAY_S, ..line.clone() };
+            for seed in seeds(1) {
+                let log = line.run(seed);
+                let loss = log.loss();
+                let megabytes = log.extra_pings(&line) * PING_BYTES * 30 / 1_000_000;
+                eprintln!("site {site} every {interval_s}s: {loss:.2}%, {megabytes} MB a month");
+                assert_eq!(log.changes(), [], "site {site}, seed {seed}");
+                assert!((1.6..2.4).contains(&loss) && megabytes <= 50, "site {site}, seed {seed}");
+                assert_eq!(log.qualities.len().next_multiple_of(10), 1440);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_line_recovers_five_minutes_after_the_loss_and_the_onset_is_found() {
+    for line in Line::sites() {
+        let log = Line { loss: (25, 200..800), length_s: 1300, ..line }.run(1);
+        let [_, recovered] = log.changes()[..] else { panic!("{:?}", log.changes()) };
+        assert!((1070..1130).contains(&recovered), "{recovered}");
+        let since = log.qualities.iter().find_map(|(_, quality)| quality.degraded).unwrap();
+        assert!((200..320).contains(&(since.0 / S)), "{since:?}");
+        let traces = log.traces.iter().filter(|(_, path)| path.subjects == [Subject::Line]);
+        assert_eq!(traces.count(), 1);
+    }
+}
+
+#[test]
+fn the_threshold_can_be_changed_or_turned_off() {
+    for (per_mille, percent, changes) in [(0, 30, 0), (400, 20, 0), (40, 9, 1), (100, 5, 0)] {
+        let [line, ..] = Line::sites();
+        let threshold = LossThreshold { per_mille };
+        let line = Line { threshold, loss: (percent, ALWAYS), length_s: 1800, ..line };
+        let log = line.run(1);
+        assert_eq!(log.changes().len(), changes, "{percent}% against {per_mille}‰");
+        assert!((log.loss() - percent as f64).abs() < 6.0, "{percent}%: {}", log.loss());
+        assert!(per_mille > 0 || log.extra_pings(&line) < 100, "{}", log.extra_pings(&line));
+    }
+}
+
+#[test]
+fn a_limited_router_and_lossy_servers_are_not_a_lossy_line() {
+    let lossy = |address| Host { loss: 30, ..host(address, 443) };
+    let clean = host("192.0.2.10", 443);
+    let deaf = Host { answers_echo: false, ..clean.clone() };
+    for interval_s in [1, 10] {
+        for (hosts, router_limit_s) in [
+            (vec![clean.clone()], 3),
+            (vec![lossy(WEB)], 0),
+            (vec![lossy(WEB)], 3),
+            (vec![lossy(WEB), lossy("198.18.0.10")], 0),
+            (vec![lossy(WEB), lossy("198.18.0.10"), clean.clone()], 3),
+            (vec![lossy(WEB), lossy("198.18.0.10"), deaf.clone()], 3),
+        ] {
+            let line = Line { interval_s, router_limit_s, ..Line::new(&hosts) };
+            for seed in seeds(2) {
+                let log = line.run(seed);
+                assert_eq!(log.changes(), [], "seed {seed}: {line:?}");
+                let last = log.figures().last().unwrap();
+                assert!(last.lost == 0 || last.unconfirmed, "seed {seed}: {last:?} {line:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn two_hosts_confirm_loss_behind_a_limited_router() {
+    let line = Line { has_manager: true, router_limit_s: 3, ..Line::new(&[host(WEB, 443)]) };
+    let log = Line { loss: (20, 300..u64::MAX), ..line }.run(1);
+    assert!(matches!(log.changes()[..], [300..570]), "{:?}", log.changes());
+}
+
+#[test]
+fn a_single_point_is_unconfirmed() {
+    let line = Line { reports_routers: false, loss: (30, ALWAYS), ..Line::new(&[host(WEB, 443)]) };
+    let log = line.run(1);
+    assert!(log.figures().all(|figures| figures.unconfirmed));
+    assert!(log.loss() > 15.0 && log.changes().is_empty());
+    assert!(log.extra_pings(&line) < 30);
+}
+
+#[test]
+fn outages_are_not_loss() {
+    for interval_s in [1, 10] {
+        for length_s in [4, 12, 45] {
+            let cuts = (1..10).map(|count| count * 83..count * 83 + length_s).collect();
+            let [line, ..] = Line::sites();
+            let log = Line { cuts, interval_s, ..line }.run(1);
+            assert_eq!(log.changes(), [], "{length_s}s, every {interval_s}s");
+            assert!(length_s < 45 || log.loss() == 0.0, "every {interval_s}s: {}", log.loss());
+        }
+    }
+}
+
+#[test]
+fn hosts_in_the_lan_are_not_measured() {
+    let devices = [host(NAS, 80), host("2001:db8:1:1::10", 80)];
+    assert_eq!(Line::new(&devices).run(1).qualities, []);
+
+    let hosts = [devices[1].clone(), host(WEB, 6), host("192.0.2.10", 1)];
+    let log = Line { loss: (30, 300..u64::MAX), ..Line::new(&hosts) }.run(1);
+    assert_eq!(log.changes().len(), 1);
+    // The latency is that of the nearest host beyond the line.
+    let latency = log.figures().nth(2).unwrap().latency.unwrap();
+    assert!((21_000..24_000).contains(&latency.p50_us), "{latency:?}");
+    assert!(latency.min_us < latency.p50_us && latency.p50_us < latency.max_us);
+    assert!(latency.jitter_us.is_some_and(|us| (200..3000).contains(&us)), "{latency:?}");
+}
+
+#[test]
+fn a_blocked_line_is_down_and_blames_no_target() {
+    let [first, second, third] = THREE_NETWORKS;
+    let web = host("198.51.100.80", 80);
+    for (block, has_manager, hosts) in [
+        (Block::Portal, true, vec![web.clone(), host(first, 993), host(second, 22)]),
+        (Block::Portal, false, vec![web, host(first, 443), host(second, 443), host(third, 443)]),
+        (Block::TlsPortal, true, vec![host(first, 443), host(second, 443)]),
+        (Block::TlsPortal, false, vec![host(first, 443), host(second, 443), host(third, 443)]),
+        (Block::Refusal, true, vec![host(first, 80), host(second, 22)]),
+        (Block::Refusal, false, vec![host(first, 80), host(second, 22), host(third, 22)]),
+    ] {
+        for (seed, interval_s) in [(1, 1), (2, 10), (3, 10), (4, 15)] {
+            let line = Line { has_manager, interval_s, length_s: 400, ..Line::new(&hosts) };
+            let line = Line { block: (block, 100..250), ..line };
+            let log = line.run(seed);
+            assert!(!log.outcome.blame().contains('x'), "{:?} {line:?}", log.outcome.counted);
+            let faults = log.outcome.faults(|findings| findings.line);
+            let is_right =
+                matches!(faults[..], [(Networks, Range { start: 100..=115, end: 250..=265 })]);
+            assert!(is_right, "{faults:?} {line:?}");
+            assert_eq!(log.changes(), []);
+        }
+    }
+}
+
+#[test]
+fn failing_hosts_are_not_a_blocked_line() {
+    let dead = |address, port| Host { down: 100..250, ..host(address, port) };
+    let broken = |address| Host { broken: 100..250, ..host(address, 443) };
+    let [first, second, third] = THREE_NETWORKS;
+    let web = host("198.51.100.80", 80);
+    for (has_manager, hosts, expected) in [
+        // Two networks are not enough.
+        (false, vec![web.clone(), dead(first, 22), dead(second, 22)], "+xx"),
+        // Another port, the manager or a ping proves that the line works.
+        (
+            false,
+            vec![host(MANAGER, 22), dead(first, 22), dead(second, 22), dead(third, 22)],
+            "+xxx",
+        ),
+        (true, vec![web.clone(), dead(first, 22), dead(second, 22), dead(third, 22)], "+xxx"),
+        (false, vec![web.clone(), broken(first), broken(second), broken(third)], "+xxx"),
+    ] {
+        let log = Line { has_manager, length_s: 400, ..Line::new(&hosts) }.run(1);
+        assert_eq!(log.outcome.blame(), expected, "{hosts:?}");
+        assert!(log.outcome.excused.iter().all(|count| *count == 0), "{hosts:?}");
+        log.outcome.assert_faults(None, None);
+    }
+
+    let hosts = [broken(first), host(second, 443), host(third, 443), web];
+    let log = Line { length_s: 400, ..Line::new(&hosts) }.run(1);
+    assert!(log.longest_hold < Duration::from_secs(1), "{:?}", log.longest_hold);
+}
+
+fn hops(path: &TracedPath) -> Vec<String> {
+    path.hops.iter().map(|hop| format!("{} {}", hop.hop, hop.address)).collect()
+}
+
+#[test]
+fn each_failure_is_traced_once_and_at_most_one_a_minute() {
+    let dead = |address, port| Host { down: 100..600, ..host(address, port) };
+    let hosts = [dead(NAS, 80), dead(WEB, 22), dead(WEB, 25), dead("10.50.0.10", 22)];
+    let cuts = std::iter::once(700..800).collect();
+    let log = Line { has_manager: true, cuts, ..Line::new(&hosts) }.run(1);
+
+    let mut subjects: Vec<Subject> =
+        log.traces.iter().flat_map(|(_, path)| path.subjects.clone()).collect();
+    assert_eq!(subjects.pop(), Some(Subject::Line));
+    subjects.sort_unstable();
+    assert_eq!(subjects, [1, 2, 3].map(Subject::Target));
+    assert!(log.traces.windows(2).all(|pair| pair[1].0 - pair[0].0 >= 59), "{:?}", log.traces);
+    let path = ["1 192.168.1.1", "2 198.51.100.1", "3 198.18.0.3", "4 198.18.0.4"];
+    assert_eq!(hops(&log.traces[0].1), path);
+    assert_eq!(hops(&log.traces.last().unwrap().1), path[..1]);
+    assert!(!log.cannot_trace);
+}
+
+#[test]
+fn a_ping_that_reports_no_routers_cannot_trace() {
+    let hosts = [Host { down: 100..600, ..host(WEB, 22) }];
+    let log = Line { reports_routers: false, ..Line::new(&hosts) }.run(1);
+    assert!(log.cannot_trace && log.traces.is_empty());
+}
