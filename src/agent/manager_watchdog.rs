@@ -16,7 +16,6 @@ use crate::model::alert::{AlertEvent, Change, Condition, Notification, Subject};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Webhook, run_program};
 use crate::net::http::{DeliveryError, HOURLY, Retry};
-use crate::net::link::protocol::TargetNow;
 use crate::net::{dial::dial_once, listen, resolve::Resolver};
 use crate::sys::clock;
 use crate::sys::files::StateFile;
@@ -145,11 +144,7 @@ fn poll(
     let wall = clock::wall();
     let absence = now.since(last_contact);
     let due = watchdog.due(last_contact, now, || {
-        let targets = agent.recorder.responding_states();
-        // To decide whether this host is online, use only probe results from the second half of the
-        // time since the last contact with a manager. Earlier results may predate a network
-        // failure.
-        is_online(resolver, receiver, &targets, wall.before(absence / 2))
+        !agent.prober.is_cut_off_from_managers() && reaches_receiver(resolver, receiver)
     });
     let Some(condition) = due else {
         return;
@@ -180,38 +175,15 @@ fn poll(
     saved.unwrap_or_else(log::line);
 }
 
-/// Returns whether this host can reach other hosts.
-///
-/// If `receiver` is a webhook on another host, this tries to connect to that host. Otherwise, it
-/// checks whether any remote target has responded at or after `since`. If there are no remote
-/// targets, the host is assumed to be online.
-fn is_online(
-    resolver: &Resolver,
-    receiver: &AlertReceiver,
-    targets: &[TargetNow],
-    since: Wall,
-) -> bool {
+/// Returns whether `receiver` accepts connections, if it is a webhook on another host.
+fn reaches_receiver(resolver: &Resolver, receiver: &AlertReceiver) -> bool {
+    let AlertReceiver::Webhook(webhook) = receiver else {
+        return true;
+    };
+    let address = &webhook.endpoint.url.address;
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
-    if let AlertReceiver::Webhook(webhook) = receiver {
-        let url = &webhook.endpoint.url;
-        if is_remote(resolver, &url.address, deadline) {
-            return dial_once(resolver, &url.address, deadline).outcome.is_ok();
-        }
-    }
-
-    let mut has_remote_targets = false;
-    for target in targets {
-        if !is_remote(resolver, &target.address, deadline) {
-            continue;
-        }
-        has_remote_targets = true;
-        let responded = target.failure.as_ref().is_none_or(|(kind, _)| kind.is_response());
-        if responded && target.at >= since {
-            return true;
-        }
-    }
-    // If all targets are on this host, they say nothing about the network, so assume that it works.
-    !has_remote_targets
+    !is_remote(resolver, address, deadline)
+        || dial_once(resolver, address, deadline).outcome.is_ok()
 }
 
 /// Returns whether `address` is on another host. A name that doesn't resolve counts as remote.
@@ -255,8 +227,6 @@ fn message(
 mod tests {
     use super::*;
     use crate::base::json::Field;
-    use crate::model::FailureKind;
-    use crate::model::alert::PayloadFormat;
 
     type Span = std::ops::Range<u64>;
 
@@ -312,43 +282,6 @@ mod tests {
         assert_eq!(watch.due(Mono(0), Mono(900_000_000), || true), None);
         let heard = Mono(900_000_000);
         assert_eq!(watch.due(heard, Mono(910_000_000), || true), Some(Condition::Fine));
-    }
-
-    #[test]
-    fn an_agent_is_online_while_a_target_elsewhere_answers() {
-        // Nothing connects to these: only their addresses are compared with this host's.
-        let (own, other, third) = ("127.0.0.1:80", "192.0.2.7:80", "192.0.2.8:80");
-        let here = AlertReceiver::Webhook(Webhook {
-            endpoint: "http://127.0.0.1:9/".parse().unwrap(),
-            format: PayloadFormat::Json,
-            headers: Vec::new(),
-            timeout: DELIVERY_TIMEOUT,
-        });
-        let target = |(address, at, why): &(&str, u64, Option<FailureKind>)| TargetNow {
-            target: "t".parse().unwrap(),
-            address: address.parse().unwrap(),
-            ok: why.is_none(),
-            at: Wall(*at),
-            us: 0,
-            since: Wall(0),
-            failure: why.map(|why| (why, String::new())),
-        };
-        let (lost, refused) = (Some(FailureKind::Timeout), Some(FailureKind::Refused));
-        for (targets, expected) in [
-            (&[] as &[_], true),
-            (&[(own, 9, None)], true),
-            (&[(own, 9, lost)], true),
-            (&[(own, 9, None), (other, 9, lost)], false),
-            (&[(own, 9, None), (other, 4, None)], false),
-            (&[(own, 9, lost), (other, 9, lost), (third, 5, None)], true),
-            (&[(other, 9, refused)], true),
-        ] {
-            let targets: Vec<TargetNow> = targets.iter().map(target).collect();
-            for way in [&AlertReceiver::Program(String::new()), &here] {
-                let is_online = is_online(&Resolver::default(), way, &targets, Wall(5));
-                assert_eq!(is_online, expected, "{targets:?}");
-            }
-        }
     }
 
     #[test]

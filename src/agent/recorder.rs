@@ -12,7 +12,7 @@ use super::spool::Spool;
 use crate::model::line::LineEvidence;
 use crate::model::record::Body;
 use crate::model::{
-    Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, Want, micros, millis,
+    Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros, millis,
 };
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
@@ -264,16 +264,6 @@ impl Recorder {
         let mut names: Vec<_> = rows.map(|(name, row)| (row.failure.is_none(), name)).collect();
         names.sort_unstable();
         names.into_iter().map(|(_, name)| name.clone()).collect()
-    }
-
-    /// Returns the latest result of each target whose response shows that the network works. This
-    /// excludes heartbeats, and targets that succeed by not responding (`"want": "closed"`).
-    pub(crate) fn responding_states(&self) -> Vec<TargetNow> {
-        let table = lock(&self.table);
-        let should_respond = table.rows.values().filter(|latest| {
-            latest.target.want != Want::Closed && latest.target.kind.uses_network()
-        });
-        should_respond.map(target_state).collect()
     }
 
     /// Takes a consistent snapshot of the targets' latest results, and returns:

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::super::simulated::sample;
 use super::super::spool::{self, Spool};
 use super::*;
-use crate::model::{FailureKind, Id, ProbeSettings, Want};
+use crate::model::{FailureKind, Id, ProbeSettings};
 use crate::sys::clock::simulated;
 
 impl Prober {
@@ -145,19 +145,4 @@ fn recorder(dir: &Path) -> Arc<Recorder> {
     };
     let spool = Spool::open(dir, Id(1), options).unwrap();
     Arc::new(Recorder::new(spool))
-}
-
-#[test]
-fn a_port_that_should_be_closed_is_no_evidence_of_a_working_network() {
-    let dir = tempfile::tempdir().unwrap();
-    let recorder = recorder(dir.path());
-    for (name, want) in [("open", Want::Open), ("closed", Want::Closed)] {
-        let mut target = every(name, Duration::from_secs(10));
-        Arc::make_mut(&mut target.terms).want = want;
-        let result = sample(&target.name, Duration::ZERO, None, Duration::ZERO);
-        recorder.record_result(&Arc::new(target), result, clock::mono());
-    }
-    let states = recorder.responding_states();
-    let names: Vec<&str> = states.iter().map(|state| state.target.as_str()).collect();
-    assert_eq!(names, ["open"]);
 }

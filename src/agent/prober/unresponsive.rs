@@ -212,6 +212,10 @@ impl Prober {
         path_state(self.path_summary().findings)
     }
 
+    pub(crate) fn is_cut_off_from_managers(&self) -> bool {
+        lock(&self.pool).path.is_cut_off_from_managers()
+    }
+
     pub(crate) fn path_summary(&self) -> PathSummary {
         lock(&self.pool).path.summary()
     }

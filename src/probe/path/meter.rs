@@ -373,7 +373,9 @@ impl LineMeter {
         let was_degraded = self.is_degraded();
         let has_recent_loss = self.lost_at.is_some_and(|at| now.since(at) <= RECOVERY);
         let is_eventful = has_recent_loss || was_degraded || self.is_in_doubt;
-        let pace = if self.is_in_doubt { FAST_PACE } else { SLOW_PACE };
+        let is_urgent =
+            self.is_in_doubt || self.lost_at.is_some_and(|at| now.since(at) < 2 * SLOW_PACE);
+        let pace = if is_urgent { FAST_PACE } else { SLOW_PACE };
         if is_eventful && now.since(self.assessed_at) >= pace {
             self.assess(now);
         }

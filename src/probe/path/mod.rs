@@ -299,6 +299,11 @@ impl<T> PathMonitor<T> {
         self.references.route
     }
 
+    /// Returns whether a fault of the agent's own network explains why no manager is connected.
+    pub fn is_cut_off_from_managers(&self) -> bool {
+        self.is_cut_off(self.peers.manager_scope.unwrap_or(AddressScope::Public))
+    }
+
     pub fn next_action(&mut self) -> Option<Action<T>> {
         self.actions.pop_front()
     }

@@ -119,6 +119,8 @@ pub(super) struct Peers {
     /// reveal nothing about the network.
     pub targets: Vec<Option<TargetPeer>>,
     contacts: Vec<ContactPeer>,
+    /// How far away the manager is that the agent last had contact with.
+    pub manager_scope: Option<AddressScope>,
 }
 
 impl Peers {
@@ -155,6 +157,9 @@ impl Peers {
         };
         let was_manager = previous.is_some_and(|previous| previous.is_manager);
         let is_manager = was_manager || contact != Contact::AgentMessage;
+        if contact != Contact::AgentMessage {
+            self.manager_scope = Some(address.scope);
+        }
         if self.contacts.len() >= CONTACTS_MAX {
             let indices = 0..self.contacts.len();
             let oldest = indices.min_by_key(|index| self.contacts[*index].active_at);

@@ -548,6 +548,17 @@ fn a_saved_route_covers_an_agent_that_starts_during_a_cut() {
 }
 
 #[test]
+fn a_cut_line_only_explains_the_absence_of_a_manager_beyond_it() {
+    for (manager, expected) in [("198.19.0.1", true), ("192.168.1.2", false)] {
+        let mut monitor = PathMonitor::<()>::default();
+        monitor.record_contact(ip(manager), Contact::ManagerMessage, Mono(S));
+        assert!(!monitor.is_cut_off_from_managers());
+        monitor.line.fault = Some(Fault { since: Mono(2 * S), evidence: Provider });
+        assert_eq!(monitor.is_cut_off_from_managers(), expected, "{manager}");
+    }
+}
+
+#[test]
 fn an_ongoing_fault_is_reported_again_every_half_hour() {
     let mut monitor = PathMonitor::default();
     for target in 0..DEVICES.len() {
