@@ -160,11 +160,4 @@ impl CheckKind {
             _ => None,
         }
     }
-
-    /// Returns whether the target is a heartbeat: a job that checks in with the agent instead of
-    /// being probed. A heartbeat has no latency, and its state does not depend on the agent's
-    /// uplink.
-    pub(crate) fn is_heartbeat(&self) -> bool {
-        self.has_check_in_url()
-    }
 }

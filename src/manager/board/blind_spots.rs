@@ -154,9 +154,7 @@ impl<'a> BlindSpots<'a> {
         let agent = &self.agents[self.rows.layout().agents[index]];
         let state = self.rows.timelines().row(index).state();
         let interval = row.current().interval.max(row.target.interval);
-        // Don't wait for the first result of a heartbeat check, because its state is known as soon
-        // as its agent has started.
-        let first_within = if row.target.kind.is_heartbeat() {
+        let first_within = if row.target.kind.reads_local_state() {
             Duration::ZERO
         } else {
             interval.min(FIRST_PROBE_WITHIN) + row.target.timeout
