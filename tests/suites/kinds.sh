@@ -83,7 +83,8 @@ for package in "$dir"/*.deb; do dpkg -x "$package" "$dir/unpacked"; done
 chmod -R u-s "$dir/unpacked"
 unpacked() { find "$dir/unpacked" -path "*/bin/$1"; }
 mkdir "$dir/iputils.bin" "$dir/busybox.bin" "$dir/inetutils.bin" "$dir/toybox.bin"
-ln -s "$(command -v ping)" "$dir/iputils.bin/ping"
+# A copy has no file capabilities, so it also starts without CAP_NET_RAW.
+cp "$(command -v ping)" "$dir/iputils.bin/ping"
 ln -s "$(unpacked busybox)" "$dir/busybox.bin/ping"
 ln -s "$(unpacked ping)" "$(unpacked ping6)" "$dir/inetutils.bin"
 ln -s "$(unpacked toybox)" "$dir/toybox.bin/ping"
