@@ -146,12 +146,14 @@ impl Recorder {
         }
         table.log_if_newly_unchecked(&sample, started);
 
-        // Omit TLS details that are unchanged and were recorded recently.
+        // Omit TLS details that are unchanged and were recorded recently, or that are incomplete.
         let mut row = table.rows.get_mut(&target.name);
         if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_ref()) {
-            sample
-                .tls
-                .take_if(|tls| tls == recorded && started.since(*recorded_at) < REPEAT_INTERVAL);
+            let has_failed = !sample.ok();
+            sample.tls.take_if(|tls| {
+                (tls == recorded && started.since(*recorded_at) < REPEAT_INTERVAL)
+                    || (has_failed && tls.may_hide(recorded, sample.at))
+            });
         }
 
         let at = sample.at;
@@ -162,6 +164,9 @@ impl Recorder {
         };
 
         let previous_tls = row.as_mut().and_then(|previous| previous.tls.take());
+        // The manager forgets the certificate after such a result, so it must be recorded again.
+        let previous_tls =
+            previous_tls.filter(|_| target.script.has_tls() || !sample.succeeded_without_tls());
         let has_failed = sample.failure.is_some();
         let mut latest = LatestResult {
             target: Arc::clone(target),

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::http::to_script_target;
+use super::http::{to_script_target, without_secrets};
 use crate::base::json::{Field, Value};
 use crate::base::text::format_list;
 use crate::model::http::HttpCheck;
@@ -84,6 +84,18 @@ const CAPABILITIES: &[Capability] = &[
         word: "cron",
         is_needed_by: |target| matches!(target.kind, CheckKind::Cron(_)),
         downgrade: |_| None,
+        caveat: |_| None,
+    },
+    Capability {
+        word: "json-tests",
+        is_needed_by: |target| is_http_with(target, |check| !check.json_tests.is_empty()),
+        downgrade: |_| None,
+        caveat: |_| None,
+    },
+    Capability {
+        word: "http-secrets",
+        is_needed_by: |target| is_http_with(target, |check| !check.secrets.is_empty()),
+        downgrade: without_secrets,
         caveat: |_| None,
     },
 ];

@@ -341,6 +341,16 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
     Some(target)
 }
 
+/// Returns a copy of `target` without [`HttpCheck::secrets`], which earlier releases don't know.
+/// Returns `None` if the path or the body has a secret, since those releases would reveal it.
+pub(super) fn without_secrets(target: &Target) -> Option<Target> {
+    let mut target = target.clone();
+    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.terms).kind else { return None };
+    let HttpCheck { secrets, headers, .. } = Arc::make_mut(check);
+    secrets.retain(|secret| headers.iter().all(|header| header.value != *secret));
+    secrets.is_empty().then_some(target)
+}
+
 fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
     // Treat the request body as a secret, because it often contains a login.
     let hides_secrets = keys.hides_secrets();
@@ -561,6 +571,24 @@ mod tests {
         ] {
             let problem = fleet(target).unwrap_err()[0].to_string();
             assert!(problem.contains("host name without environment variables"), "{problem}");
+        }
+    }
+
+    #[test]
+    fn agents_of_release_0_3_get_no_key_that_they_would_reject() {
+        let words = crate::base::json::parse(br#"["trusted-cert", "http"]"#).unwrap();
+        let capabilities: Capabilities = crate::base::json::Field::read(&words).unwrap();
+        for (options, is_sent) in [
+            (r#""headers": {"User-Agent": "a ${A}"}"#, true),
+            (r#""path": "/${A}""#, true),
+            (r#""path": "/${env:A}""#, false),
+            (r#""request_body": "${env:A}""#, false),
+            (r#""json_tests": {"a": {"exists": true}}"#, false),
+        ] {
+            let fleet = parse("", &format!(r#"{{"preset": "http", {options}}}"#)).unwrap();
+            let (adapted, limitations) = capabilities.adapt(&sent(&fleet, Some("x")).into());
+            assert_eq!((adapted.len() == 1, limitations.describe().is_none()), (is_sent, is_sent));
+            assert!(!agent_config_json(&adapted).contains("secrets"), "{options}");
         }
     }
 
