@@ -3,17 +3,21 @@
 //! The data directory holds a copy of the last fleet file that was applied, so that a manager can
 //! still start if the file has become invalid. It also holds the catalogue.
 
+use std::io::{self, Write};
 use std::path::{Path, PathBuf, absolute};
 use std::slice::from_mut;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::secret::Secrecy;
+use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::manager::pins;
 use crate::model::Wall;
 use crate::model::config::{
-    Catalogue, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, locate_problems, parse_fleet,
+    Catalogue, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, WrittenSecrets, locate_problems,
+    parse_fleet,
 };
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
@@ -36,8 +40,9 @@ pub const READ: FileOperation = FileOperation("@read", |path, _| {
 ///
 /// The input has three parts: the length of the expected content (a little-endian `usize`), the
 /// expected content itself, and the new content. The output is `None` if the file has changed in
-/// the meantime. If the new content includes a target's password or token, the file is made
-/// unreadable to other users.
+/// the meantime, and otherwise a warning for the user, which is normally empty.
+///
+/// If the new content adds a secret, the file is made unreadable to other users.
 pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let contents = input
         .split_first_chunk()
@@ -45,33 +50,40 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let Some((expected, new)) = contents else {
         return Err(Error::new("expected the old and the new content"));
     };
-    let has_secret =
-        parse_fleet(new, KeyRule::Waived).is_ok_and(|fleet| fleet.has_literal_credentials());
-    let is_saved = if has_secret {
-        refuse_secret_in_public_service_file(path)?;
+    let [before, after] = [expected, new].map(|text| {
+        let fleet = parse_fleet(text, KeyRule::Waived);
+        fleet.map(|fleet| WrittenSecrets::of(&fleet)).unwrap_or_default()
+    });
+    let added = after.added_since(&before);
+    let mut warning = String::new();
+    let is_saved = if is_public_service_file(path) {
+        let subject = format!("{} is readable by all users", path.display());
+        if added == Secrecy::Credential {
+            return Err(Error::new(format!(
+                "{subject}, so it must not contain a password or token: {USE_VARIABLE}"
+            )));
+        }
+        if !after.is_empty() {
+            warning = format!(
+                "warning: {subject}, and contains a secret such as a webhook's URL: {USE_VARIABLE}\n"
+            );
+        }
+        files::replace_if_unchanged(path, expected, new)?
+    } else if added >= Secrecy::Secret {
         files::replace_secret_if_unchanged(path, expected, new)?
     } else {
         files::replace_if_unchanged(path, expected, new)?
     };
-    Ok(is_saved.then(Vec::new))
+    Ok(is_saved.then(|| warning.into_bytes()))
 });
 
-/// Fails if `path` is a world-readable file in the installed service's configuration directory.
-/// Call this before writing a secret to the file.
-///
-/// Making the file private is not an option, because the service runs as another user and could
-/// then no longer read it.
-fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
-    if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR)
-        && files::is_world_readable(path)
-    {
-        return Err(Error::new(format!(
-            "{} is readable by all users, so it must not contain a password or token: write \
-             ${{NAME}} instead, in single quotes, and set NAME in the service's environment",
-            path.display()
-        )));
-    }
-    Ok(())
+const USE_VARIABLE: &str =
+    "write ${NAME} instead, in single quotes, and set NAME in the service's environment";
+
+/// Returns whether `path` is a world-readable file in the installed service's configuration
+/// directory. It can't be made private, because the service runs as another user.
+fn is_public_service_file(path: &Path) -> bool {
+    base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR) && files::is_world_readable(path)
 }
 
 /// The path suffix of the directory that holds the installed service's fleet file.
@@ -175,7 +187,9 @@ pub fn change<T>(
 
         let expected = bytes.unwrap_or_default();
         let input = [&expected.len().to_le_bytes(), &expected[..], text.as_bytes()].concat();
-        if REPLACE.run(path, &input)?.is_some() {
+        if let Some(warning) = REPLACE.run(path, &input)? {
+            let warning = text::escape_lines(&String::from_utf8_lossy(&warning));
+            let _ = io::stderr().write_all(warning.as_bytes());
             return Ok(output);
         }
     }
@@ -183,9 +197,9 @@ pub fn change<T>(
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
 pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
-    let bytes = pins::apply_to_text(&pins::read(data), read_bytes(path)?).bytes;
-    let mut fleet = parse_and_check(&bytes, path, KeyRule::Waived)?;
+    let mut fleet = parse_and_check(&read_bytes(path)?, path, KeyRule::Waived)?;
     attach_catalogue(&mut fleet, data, now)?;
+    pins::assign(data, &mut fleet);
     Ok(fleet)
 }
 
@@ -376,6 +390,39 @@ fn load_window_zones(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(unix)]
+    #[test]
+    fn a_new_secret_makes_a_file_private_unless_the_service_needs_it() {
+        use std::os::unix::fs::PermissionsExt;
+
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(dir.path().join(SERVICE_CONFIG_DIR)).unwrap();
+        let service = "etc/tcpmon/fleet.json";
+        let login = r#"{"targets": ["a https://me:pw@h/"]}"#;
+        let login_and_more = r#"{"targets": ["a https://me:pw@h/", "b h:1"]}"#;
+        let webhook = r#"{"alerts": [{"name": "a", "webhook": "https://h/topic"}]}"#;
+        for (file, before, after, expected) in [
+            ("fleet.json", "{}", webhook, "private"),
+            ("fleet.json", "{}", r#"{"targets": ["b h:1"]}"#, "public"),
+            (service, "{}", login, "refused"),
+            (service, "{}", webhook, "warned"),
+            (service, login, login_and_more, "warned"),
+            (service, login, "{}", "public"),
+        ] {
+            let path = dir.path().join(file);
+            std::fs::write(&path, before).unwrap();
+            std::fs::set_permissions(&path, PermissionsExt::from_mode(0o644)).unwrap();
+            let input = [&before.len().to_le_bytes(), before.as_bytes(), after.as_bytes()].concat();
+            let outcome = match REPLACE.run(&path, &input) {
+                Err(_) => "refused",
+                Ok(_) if !files::is_world_readable(&path) => "private",
+                Ok(warning) if warning.as_ref().is_some_and(Vec::is_empty) => "public",
+                Ok(_) => "warned",
+            };
+            assert_eq!(outcome, expected, "{file} {after}");
+        }
+    }
     use crate::model::key::{Key, Rights};
 
     #[test]

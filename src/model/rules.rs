@@ -15,6 +15,9 @@ pub enum DownWhen {
     Majority,
     Any,
     AtLeast(u32),
+    /// No number of agents is enough. The manager applies this while it finds out where a private
+    /// address is. A fleet file can't set it.
+    Never,
 }
 
 /// Default number of days before a certificate expires at which a warning is raised.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 ///
 /// A response from a nearby address says nothing about more distant ones: a home router still
 /// responds while its internet connection is down.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AddressScope {
     /// One of this host's own addresses.
     Own,

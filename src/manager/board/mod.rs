@@ -44,11 +44,12 @@ mod zones;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::base::units::Cidr;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
-use crate::model::config::{Catalogue, Fleet, Selection};
+use crate::model::config::{Catalogue, Fleet, FleetTarget, Selection, Sighting};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Wall};
@@ -67,7 +68,6 @@ pub use conditions::{AlertSource, BoardView};
 pub use event::Event;
 use event::EventLog;
 use networks::Networks;
-pub(crate) use networks::ProbedFrom;
 use result_flow::ResultFlow;
 pub use rows::RowState;
 use rows::Rows;
@@ -552,14 +552,19 @@ impl Board {
         self.events.after(since_no)
     }
 
-    /// Returns the targets that a new agent connecting from `origin` should not probe.
-    pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
-        Networks { rows: &self.rows, agents: &self.agents }.targets_to_pin(origin)
+    /// Returns what `agent` has seen of `target`. `lans` are the manager's LANs, if they are known.
+    pub(crate) fn sighting(
+        &self,
+        target: &FleetTarget,
+        agent: &Name,
+        lans: Option<&[Cidr]>,
+    ) -> Sighting {
+        Networks { rows: &self.rows, agents: &self.agents }.sighting(target, agent, lans)
     }
 
-    /// Returns the targets that have a private address and are probed from several networks.
-    pub(crate) fn ambiguous_targets(&self) -> Vec<ProbedFrom> {
-        Networks { rows: &self.rows, agents: &self.agents }.ambiguous_targets()
+    /// Returns a number that changes when a [`Board::sighting`] of a private address does.
+    pub(crate) fn answers_digest(&self) -> u64 {
+        Networks { rows: &self.rows, agents: &self.agents }.digest()
     }
 
     fn blind_spots(&self) -> BlindSpots<'_> {

@@ -1,18 +1,13 @@
-//! Finds targets whose address is ambiguous. For example, `192.168.1.1` is a different device for
-//! agents in different LANs.
+//! Reports what each agent has seen at an address and where the agent is, from which the place of
+//! a private address is decided.
 
-use super::agents::{Agents, Network, Origin};
-use super::rows::Rows;
-use crate::base::units::AddressScope;
-use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use super::agents::Agents;
+use super::rows::{LiveRow, Rows};
+use crate::base::units::{AddressScope, Cidr};
 use crate::model::Name;
-
-/// A target and a list of agents that probe it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ProbedFrom {
-    pub target: Name,
-    pub agents: Vec<Name>,
-}
+use crate::model::config::{FleetTarget, Location, Outcome, Sighting};
 
 /// The rows, together with the networks of their agents.
 pub(super) struct Networks<'a> {
@@ -21,66 +16,49 @@ pub(super) struct Networks<'a> {
 }
 
 impl Networks<'_> {
-    /// Returns the targets that a new agent connecting from `origin` should not probe, because
-    /// their loopback or private address would refer to a different device on that agent's network.
-    ///
-    /// Only targets that are up are returned. Each comes with the agents that can currently reach
-    /// it, so that the caller can restrict ("pin") the target to those agents.
-    pub fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
-        let mut to_pin = Vec::new();
-        if !origin.is_outside() {
-            return to_pin;
-        }
-        for target in TargetNo::all(&self.rows.layout().targets) {
-            if self.rows.timelines().target(target).state().is_responding() != Some(true) {
-                continue;
-            }
-            let reaching: Vec<RowNo> =
-                self.rows.layout().rows_of(target).filter(|row| self.last_reached(*row)).collect();
-            let is_foreign = reaching.iter().any(|row| match self.rows[*row].scope() {
-                Some(AddressScope::Own) => true,
-                Some(AddressScope::Private) => self.network_of(*row) != Some(origin.network()),
-                Some(AddressScope::Public) | None => false,
-            });
-            if is_foreign {
-                to_pin.push(self.probed_from(target, &reaching));
+    pub fn sighting(&self, target: &FleetTarget, agent: &Name, lans: Option<&[Cidr]>) -> Sighting {
+        let Some(index) = self.agents.find(agent) else { return Sighting::default() };
+        let live = &self.agents[index];
+        let is_connected = live.connected_link().is_some();
+        let location = match live.origin() {
+            Some(origin) => Some(origin.location(lans)),
+            // The link doesn't leave this process.
+            None => is_connected.then_some(Location::Home),
+        };
+        let mut seen = Sighting { location, ..Sighting::default() };
+        if let Some(row) = self.rows.layout().row(index, &target.name).map(|row| &self.rows[row]) {
+            seen.is_probing = is_connected;
+            // An agent that has not applied an edit yet still reports on the previous address.
+            if live.address_of(&target.name) == Some(&target.address) {
+                seen.outcome = latest_outcome(row);
+                seen.scope = row.scope().filter(|_| seen.outcome != Outcome::Untried);
+                seen.has_succeeded = row.last_success_at.is_some();
             }
         }
-        to_pin
+        seen
     }
 
-    /// Returns the targets that have a private address and are probed from several networks, each
-    /// with the agents that probe it.
-    pub fn ambiguous_targets(&self) -> Vec<ProbedFrom> {
-        let mut ambiguous = Vec::new();
-        for target in TargetNo::all(&self.rows.layout().targets) {
-            let mut rows: Vec<RowNo> = self.rows.layout().rows_of(target).collect();
-            rows.retain(|row| {
-                self.rows[*row].scope() == Some(AddressScope::Private)
-                    && self.network_of(*row).is_some()
-            });
-            if rows.windows(2).any(|pair| self.network_of(pair[0]) != self.network_of(pair[1])) {
-                ambiguous.push(self.probed_from(target, &rows));
+    pub fn digest(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for agent in self.agents.iter() {
+            (agent.origin(), agent.connected_link().is_some()).hash(&mut hasher);
+        }
+        for index in self.rows.all() {
+            let row = &self.rows[index];
+            if row.scope() != Some(AddressScope::Public) {
+                (index.0, latest_outcome(row), row.scope()).hash(&mut hasher);
             }
         }
-        ambiguous
+        hasher.finish()
     }
+}
 
-    /// Returns whether the target was responding, according to the latest known state of the
-    /// agent-target pair `row`.
-    fn last_reached(&self, row: RowNo) -> bool {
-        let latest = self.rows.timelines().row(row).latest();
-        latest.is_some_and(|(state, _)| state.is_responding() == Some(true))
-    }
-
-    fn network_of(&self, row: RowNo) -> Option<Network> {
-        self.agents[self.rows.layout().agents[row]].network()
-    }
-
-    fn probed_from(&self, target: TargetNo, rows: &[RowNo]) -> ProbedFrom {
-        ProbedFrom {
-            target: self.rows.target_config(target).name.clone(),
-            agents: rows.iter().map(|row| self.rows[*row].agent.clone()).collect(),
-        }
+/// Returns the outcome of the row's latest probe. Results from before the manager started or the
+/// target was last edited don't count, since they may be about another address or place.
+fn latest_outcome(row: &LiveRow) -> Outcome {
+    match row.last.as_ref().map(|last| Outcome::of(last.why, row.target.want)) {
+        Some(Outcome::Inconclusive) => Outcome::Inconclusive,
+        Some(outcome) if row.usable_at >= row.started_at => outcome,
+        _ => Outcome::Untried,
     }
 }

@@ -58,6 +58,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
             out += &format!("warning: target {}: {warning}\n", target.name);
         }
     }
+    for warning in fleet.secret_warnings() {
+        out += &format!("warning: {warning}\n");
+    }
     if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }

@@ -34,6 +34,7 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
         DownWhen::All => down > 0 && responding == 0,
         DownWhen::Majority => down > responding,
         DownWhen::Any => down > 0,
+        DownWhen::Never => false,
         // If the target has fewer agents than the quorum requires, it is down when all of them see
         // it down.
         DownWhen::AtLeast(quorum) => down > 0 && down >= quorum.min(counts.iter().sum()),

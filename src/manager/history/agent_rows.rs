@@ -199,7 +199,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 
         if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);
-            if scope.window.contains(at) && !scope_target.excluded.contains(at) {
+            let is_failed_try = answered_us.is_none() && catalogue_target.is_on_trial_at(at);
+            if scope.window.contains(at) && !scope_target.excluded.contains(at) && !is_failed_try {
                 let loss = packets.map(|_| row.timeline.loss().last_share());
                 let counts = row.counts_mut(catalogue_target.group_at(at));
                 counts.add(at, now, answered_us, is_estimate);

@@ -6,7 +6,6 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
-use crate::manager::board::Origin;
 use crate::manager::collect::link::Link;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
@@ -46,7 +45,6 @@ fn handle_connection(
     let Some(pass) = limiter.admit(&stream, peer) else {
         return;
     };
-    let local = stream.local_addr().unwrap_or(peer);
     // These cells are filled in during the handshake. `link` stays empty for an agent that is
     // joining with an invitation.
     let agent_name = OnceCell::new();
@@ -70,8 +68,7 @@ fn handle_connection(
             if let Some(link) = link.get() {
                 return link.check_instance(&remote.hello);
             }
-            let origin = Origin::new(peer.ip(), local.ip(), remote.addr);
-            redeem_invitation(core, &remote.hello.name, origin, key, *session_secret)
+            redeem_invitation(core, &remote.hello.name, key, *session_secret)
                 .map_err(|error| Refusal::with_reply(error.to_string()))
         },
     );
@@ -97,16 +94,9 @@ fn handle_connection(
 fn redeem_invitation(
     core: &Arc<Core>,
     name: &Name,
-    origin: Origin,
     key: Option<&Key>,
     secret: [u8; 32],
 ) -> Result<()> {
-    // A new agent may be on a different network, so prevent it from probing existing targets that
-    // have private addresses. Skip this if the machine replaces an active agent, because the
-    // replacement must take over all of that agent's targets.
-    if core.link_named(name).is_none() {
-        core.pin_private_targets(name, origin)?;
-    }
     let data = core.data();
     core.change_keys(|| {
         // Check the invitation again, because another connection may have used it since this

@@ -50,6 +50,7 @@ impl Core {
 
     fn prepare(self: &Arc<Core>, mut fleet: Fleet) -> Result<PreparedFleet> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
+        self.assign_targets(&mut fleet);
         fleet.update_catalogue(self.now());
         let links = self.links_for(&fleet)?;
         Ok(PreparedFleet { fleet, links })

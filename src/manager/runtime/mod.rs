@@ -23,7 +23,6 @@ use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
 use crate::manager::fleet_file::{self, CatalogueSource};
-use crate::manager::pins;
 use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
 use crate::model::config::{Catalogue, Fleet};
@@ -64,6 +63,7 @@ pub struct Core {
     evaluation: Mutex<()>,
     links: Mutex<BTreeMap<Name, Arc<Link>>>,
     heartbeat_secrets: Mutex<heartbeats::CurrentSecrets>,
+    places: Mutex<private_targets::Places>,
     pub receivers: Receivers,
     pub exports: Exports,
 }
@@ -95,6 +95,7 @@ impl Core {
         }
         Ok(Arc::new(Core {
             heartbeat_secrets: Mutex::new(heartbeats::CurrentSecrets::load(&options.data)?),
+            places: Mutex::new(private_targets::Places::load(&options.data)?),
             shared: Arc::new(Shared::load(options)?),
             lock: Mutex::new(lock),
             file: Mutex::default(),
@@ -134,8 +135,7 @@ impl Core {
     /// The error lists every problem, one per line. The current fleet is then unchanged.
     pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
         let stamp = files::stamp(path);
-        let bytes =
-            pins::apply_to_text(&pins::load(self.data())?, fleet_file::read_bytes(path)?).bytes;
+        let bytes = fleet_file::read_bytes(path)?;
         let mut fleet = fleet_file::parse_and_check(&bytes, path, self.options.key_rule)?;
 
         let mut file = lock(&self.file);
@@ -190,6 +190,8 @@ impl Core {
     /// already saved. Does nothing if no fleet file has been loaded.
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
+        // Without the placements, the next start would take the catalogue for an earlier release's.
+        let placements = self.save_placements();
         // Save the catalogue before overwriting the saved copy of the fleet file. After an upgrade
         // from a release without a catalogue, the old copy is needed to create the catalogue.
         let catalogue = &self.fleet().catalogue;
@@ -201,13 +203,14 @@ impl Core {
             fleet_file::save_copy(self.data(), path, bytes)?;
             file.unsaved = None;
         }
-        Ok(())
+        placements
     }
 
     fn housekeeping_loop(self: Arc<Core>) {
         for round in 1.. {
             clock::sleep(HOUSEKEEPING_INTERVAL);
             self.run_housekeeping(round);
+            self.retry_held_elsewhere(round);
         }
     }
 
@@ -216,6 +219,7 @@ impl Core {
     /// also enforces the history limit. Rounds are numbered from 1.
     pub(super) fn run_housekeeping(self: &Arc<Core>, round: u64) {
         self.reload_if_changed();
+        self.update_placements();
         self.save_fleet_copy();
         self.save_heartbeat_secrets();
         self.end_silences();

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
-use crate::manager::fleet_file;
+use crate::manager::{fleet_file, pins};
 use crate::model::config::{Contact, Fleet, FleetAgent};
 use crate::model::key::Key;
 use crate::model::{KeyId, Name, Wall};
@@ -99,6 +99,7 @@ pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
     let now = clock::wall();
     let mut fleet = fleet_file::read_with_catalogue(data, path, now)?;
     fleet.set_invited(|agent| is_invited(data, agent));
+    pins::assign(data, &mut fleet);
     fleet.update_catalogue(now);
     Ok(fleet)
 }

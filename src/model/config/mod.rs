@@ -37,6 +37,7 @@ pub use fleet::{
     PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
     missing_key_message, parse_fleet, parse_service_list,
 };
+pub(crate) use fleet::{Location, Outcome, Placements, Sighting, WrittenSecrets};
 pub(crate) use fleet::{NO_PORT, default_name_for, misspelled_scheme};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{

@@ -514,7 +514,7 @@ mod tests {
             );
             let shown = match parse_fleet(text.as_bytes(), KeyRule::Waived) {
                 Ok(fleet) => settings(&fleet.targets[0]).concat().concat(),
-                Err(problems) => problems[0].to_string(),
+                Err(problems) => problems.iter().map(ToString::to_string).collect(),
             };
             assert!(shown.contains(expected) && !shown.contains("k3y7"), "{shown}");
         }

@@ -50,6 +50,7 @@ const HOST_NAME_BYTES_MAX: usize = 4096;
 pub use disk::FileMetadata as Stamp;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
+pub(crate) use procfs::own_lans;
 pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};

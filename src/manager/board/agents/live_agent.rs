@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::link_state::{AWAY_AFTER, LinkState};
-use super::origin::{Network, Origin};
+use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
-use crate::base::units::Cidr;
+use crate::base::units::{Cidr, HostPort};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
@@ -288,12 +288,9 @@ impl LiveAgent {
         self.link.as_ref()?.origin
     }
 
-    /// Returns the agent's network, or `None` if it has not connected since the manager started.
-    pub fn network(&self) -> Option<Network> {
-        if self.name.as_str() == BUILT_IN && self.origin().is_none() {
-            return Some(Network::Home);
-        }
-        self.origin().map(Origin::network)
+    /// Returns the address at which the agent probes the target `name`, according to its records.
+    pub fn address_of(&self, name: &Name) -> Option<&HostPort> {
+        self.matcher.address_of(name)
     }
 
     /// Returns whether two agents are at different locations, based on their sites and addresses.

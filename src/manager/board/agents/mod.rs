@@ -32,7 +32,7 @@ use holds::OwnSite;
 pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(super) use live_agent::LiveAgent;
-pub(crate) use origin::{Network, Origin};
+pub(crate) use origin::Origin;
 use site::Sites;
 pub(super) use site::describe_path_fault;
 

@@ -3,10 +3,11 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
 
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Cidr};
+use crate::model::config::Location;
 
 /// The addresses at both ends of an agent's connection, as the manager sees them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Origin {
     agent: IpAddr,
     manager: IpAddr,
@@ -76,6 +77,25 @@ impl Origin {
         self.network() != other.network() || subnet(self.agent) != subnet(other.agent)
     }
 
+    /// Returns where the agent is, for deciding which devices it sees at private addresses. `lans`
+    /// are the manager's IPv4 LANs, if they are known.
+    ///
+    /// An agent that reaches the manager through a VPN or a router is a location of its own, since
+    /// nothing shows that it shares a LAN with any other agent.
+    pub fn location(self, lans: Option<&[Cidr]>) -> Location {
+        if let Network::Behind(address) = self.network() {
+            return Location::Behind(address);
+        }
+        let is_in_lan = match (self.agent, lans) {
+            (agent, _) if agent.is_loopback() || agent == self.manager => true,
+            // VPNs number their spokes from one unique local prefix.
+            (IpAddr::V6(agent), _) if agent.is_unique_local() => false,
+            (IpAddr::V4(_), Some(lans)) => lans.iter().any(|lan| lan.contains(self.agent)),
+            _ => subnet(self.agent) == subnet(self.manager),
+        };
+        if is_in_lan { Location::Home } else { Location::Behind(self.agent) }
+    }
+
     pub fn network(self) -> Network {
         match self.agent {
             _ if !self.is_outside() => Network::Home,
@@ -96,6 +116,24 @@ fn subnet(ip: IpAddr) -> IpAddr {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_spoke_of_a_vpn_is_a_location_of_its_own() {
+        let lans = ["192.168.0.0/23".parse().unwrap()];
+        for (agent, manager, lans, is_home) in [
+            ("192.168.0.6", "192.168.1.5", Some(&lans[..]), true),
+            ("127.0.0.1", "127.0.0.1", Some(&[]), true),
+            ("10.8.0.2", "10.8.0.1", Some(&lans), false),
+            ("10.8.0.2", "192.168.1.5", None, false),
+            ("192.168.1.6", "192.168.1.5", None, true),
+            ("fd00::2", "fd00::1", None, false),
+        ] {
+            let agent = agent.parse().unwrap();
+            let expected = if is_home { Location::Home } else { Location::Behind(agent) };
+            let origin = Origin::new(agent, manager.parse().unwrap(), Some(agent));
+            assert_eq!(origin.location(lans), expected, "{agent}");
+        }
+    }
 
     #[test]
     fn an_agent_is_outside_if_it_is_behind_nat_or_has_a_public_address() {

@@ -204,46 +204,6 @@ fn a_connected_agent_names_the_part_of_its_network_that_is_down() {
     );
 }
 
-fn describe(found: &[ProbedFrom]) -> Vec<String> {
-    found.iter().map(|entry| format!("{}: {}", entry.target, entry.agents.join(" "))).collect()
-}
-
-#[test]
-fn only_private_targets_that_are_up_are_kept_from_an_agent_in_another_network() {
-    let mut play = Play::new(&["a", "b"], &["dead", "nas", "self", "till", "www"], r#""all""#)
-        .at_addresses(&["192.168.1.9", "192.168.1.10", "127.0.0.1", "192.168.1.11", "203.0.113.1"]);
-    play.locate("a", "192.168.1.6");
-    play.locate("b", "198.51.100.2");
-    play.rows(10, "a", "x++x+ x++x+ x++x+");
-    play.rows(10, "b", "xx+++ xx+++ xx+++");
-    for (address, expected) in [
-        ("192.168.1.7", &[][..]),
-        ("198.51.100.9", &["nas: a", "self: a b", "till: b"]),
-        ("198.51.100.2", &["nas: a", "self: a b"]),
-    ] {
-        assert_eq!(describe(&play.board.targets_to_pin(origin(address))), expected, "{address}");
-    }
-}
-
-#[test]
-fn a_private_address_is_ambiguous_only_between_networks() {
-    let mut play = Play::new(&["a", "b"], &["nas", "own", "www"], MAJORITY)
-        .at_addresses(&["nas.example.org", "192.168.1.11", "203.0.113.1"])
-        .only("own", "a");
-    for agent in ["a", "b"] {
-        let mut record = record(1, 10, "nas", 1_000, None);
-        if let Body::Result(sample) = &mut record.body {
-            sample.addr = Some(Box::new("192.168.1.10:80".parse().unwrap()));
-        }
-        play.board.record(&name(agent), E, &record, |at| at, at(10));
-    }
-    play.locate("a", "192.168.1.6");
-    for (address, expected) in [("10.8.0.2", &[][..]), ("198.51.100.2", &["nas: a b"])] {
-        play.locate("b", address);
-        assert_eq!(describe(&play.board.ambiguous_targets()), expected, "{address}");
-    }
-}
-
 #[test]
 fn packet_loss_is_not_averaged_over_sites() {
     let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);

@@ -20,8 +20,9 @@ use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FI
 use crate::manager::command::live::AskManager;
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::config::{
-    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, NO_PORT, Service, SkipReason,
-    TARGETS_MAX, default_name_for, misspelled_scheme, parse_service_list, quoted,
+    Exchange, FLEET_BYTES_MAX, Fleet, FleetAgent, FleetTarget, KeyRule, NO_PORT, Placements,
+    Service, SkipReason, TARGETS_MAX, default_name_for, misspelled_scheme, parse_service_list,
+    quoted,
 };
 use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{CheckKind, Name, TargetAddress};
@@ -295,9 +296,8 @@ pub struct AddOutcome {
     heartbeats: Vec<Name>,
     /// The names of the new targets with a cron schedule, by the schedule's time zone.
     scheduled: BTreeMap<String, Vec<String>>,
-    /// The names of the new targets that have credentials, and are therefore probed only by the
-    /// manager.
-    manager_only: Vec<String>,
+    /// Lines that say who probes the new targets, if the fleet has agents to choose from.
+    probers: Vec<String>,
     /// Whether a new target puts a password or token into the fleet file.
     stores_secret: bool,
     /// The names of the new ping targets.
@@ -325,10 +325,7 @@ impl AddOutcome {
             let names = format_list(names, LISTED_NAMES_MAX);
             hints.push(format!("the schedule of {names} is in {zone}; if the job's host uses another time zone, change the target's \"zone\" in the fleet file"));
         }
-        if !self.manager_only.is_empty() {
-            let names = format_list(&self.manager_only, LISTED_NAMES_MAX);
-            hints.push(format!("only the manager will probe {names}: credentials reach only the agents that a target or its group names"));
-        }
+        hints.extend(self.probers.iter().cloned());
         if self.stores_secret {
             hints.push("the password is stored in the file, which other users can't read; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
@@ -364,9 +361,7 @@ impl fmt::Display for AddOutcome {
             write!(f, "\n{hint}")?;
         }
         if let Some(site) = self.sites.first() {
-            let targets = if self.added.len() == 1 { "this target" } else { "these targets" };
-
-            write!(f, "\nevery site will probe {targets}; to use one site, add --group {site}")?;
+            write!(f, "\nto probe from one site only, add --group {site}")?;
             if self.sites.len() > 1 {
                 write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
             }
@@ -415,9 +410,6 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 if target.kind.has_check_in_url() {
                     outcome.heartbeats.push(target.name.clone());
                 }
-                if target.has_credentials() && is_left_to_manager(fleet, &target) {
-                    outcome.manager_only.push(target.name.to_string());
-                }
                 outcome.stores_secret |= target.has_literal_credentials();
                 if target.kind == CheckKind::Ping {
                     outcome.pinged.push(target.name.to_string());
@@ -440,28 +432,27 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
         }
     }
 
-    let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
-    let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
-    let all_in_sites =
-        rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Suggest `--group` if a new target will be probed by every agent. That happens if the target
-    // is not in a group that has its own agents, unless it is a heartbeat check or only the manager
-    // probes it.
-    if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
-    {
-        outcome.sites = sites;
-        outcome.group_without_agent = rows.iter().find_map(|row| row.group.clone());
-    }
+    describe_assignment(fleet, &mut outcome);
     outcome
 }
 
-/// Returns whether a `target` that has credentials will be probed only by the manager, even though
-/// the fleet has remote agents. Such a target is sent to remote agents only if it belongs to a
-/// group that lists agents.
-fn is_left_to_manager(fleet: &Fleet, target: &FleetTarget) -> bool {
-    let group = fleet.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
-    fleet.agents.iter().any(|agent| !agent.is_built_in())
-        && group.is_none_or(|group| group.agents.is_empty())
+/// Records in `outcome` who will probe its new targets, which are the last ones of `fleet`.
+fn describe_assignment(fleet: &Fleet, outcome: &mut AddOutcome) {
+    if outcome.added.is_empty() || fleet.agents.iter().all(FleetAgent::is_built_in) {
+        return;
+    }
+    let mut fleet = fleet.clone();
+    fleet.targets.drain(..fleet.targets.len() - outcome.added.len());
+    fleet.inherit_group_agents();
+    let untried = Placements::default();
+    fleet.assign(Some(&untried));
+    outcome.probers = fleet.describe_all(fleet.targets.iter(), &untried);
+
+    if let Some(unnamed) = fleet.targets.iter().find(|target| target.probers().is_none()) {
+        let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
+        outcome.sites = sites.map(|group| group.name.clone()).collect();
+        outcome.group_without_agent.clone_from(&unnamed.group);
+    }
 }
 
 fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {

@@ -135,11 +135,17 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
 fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
     let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-    let everywhere = "\nevery site will probe this target; to use one site, add --group c3 (other sites: c7)\n\
+    let by_group = "probed by pi, because its group";
+    let everywhere = "\nc8-nas: probed by pi, because it names no agents\n\
+         to probe from one site only, add --group c3 (other sites: c7)\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     for (group, is_named, expected) in [
-        ("c3", false, "1 added, 0 already present\nnew: nas".to_string()),
-        ("c7", true, "1 added, 0 already present\nnew: c7-nas".to_string()),
+        ("c3", false, format!("1 added, 0 already present\nnew: nas\nnas: {by_group} c3 says so")),
+        (
+            "c7",
+            true,
+            format!("1 added, 0 already present\nnew: c7-nas\nc7-nas: {by_group} c7 says so"),
+        ),
         ("c7", true, "0 added, 1 already present".to_string()),
         ("c7", false, "0 added, 1 already present".to_string()),
         ("c8", false, format!("1 added, 0 already present\nnew: c8-nas{everywhere}")),

@@ -330,7 +330,11 @@ impl<'w> Accountant<'w> {
         let counted = target.existed.clone().without(&self.past.scope.targets[label].excluded);
 
         let mut outages = Vec::new();
+        let known = self.past.scope.catalogue.get(label);
         for span in failures.intersection(&up).iter() {
+            if known.is_some_and(|known| known.is_on_trial_at(span.from)) {
+                continue;
+            }
             // Skip this agent's failure if it is brief and comes directly before or after an
             // overall outage of the target. It only reflects that agents notice the start and the
             // end of an outage at slightly different times.

@@ -46,11 +46,6 @@ pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
 }
 
 impl Fleet {
-    /// Returns whether the fleet file contains a literal password or token for any target.
-    pub(crate) fn has_literal_credentials(&self) -> bool {
-        self.targets.iter().any(FleetTarget::has_literal_credentials)
-    }
-
     /// Returns warnings about credentials that could reach the wrong server, and about variables
     /// that are missing from `environment`.
     pub(crate) fn credential_warnings(&self, environment: Environment<'_>) -> Vec<String> {
@@ -115,7 +110,7 @@ mod tests {
                "script": {"preset": "http", "headers": {"Authorization": "x"}}}]"#;
         for (local, own) in [("", "local: url env"), (r#""local": true,"#, "local: url open env")] {
             let fleet = parse(&format!("{{{local} {rest}}}"));
-            assert_eq!(assignments(&fleet), ["a: open named", "b: open grouped", own]);
+            assert_eq!(assignments(&fleet), ["a: open named", "b: grouped", own]);
             assert_eq!(fleet.to_json().contains("local"), !local.is_empty());
             assert_eq!(parse(&fleet.to_json()), fleet);
         }
@@ -143,7 +138,5 @@ mod tests {
         for (warning, start) in warnings.iter().zip(starts) {
             assert!(warning.starts_with(start), "{warning}");
         }
-        assert!(!fleet.has_literal_credentials());
-        assert!(parse(r#"{"targets": ["https://token@h/"]}"#).has_literal_credentials());
     }
 }

@@ -6,11 +6,10 @@
 
 use std::collections::HashSet;
 use std::slice;
-use std::sync::LazyLock;
 
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
-use super::{BUILT_IN, CatalogueTarget, FORGOTTEN, Fleet, FleetAgent, FleetTarget};
+use super::{CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 use crate::base::text::replace_words;
 use crate::base::time_zone::Zone;
 use crate::model::Name;
@@ -199,36 +198,7 @@ fn list_selected<'n>(
     list
 }
 
-/// An agent list that contains only the built-in agent. This is the default for heartbeat checks,
-/// whose check-ins go to only one agent, and for targets with credentials, which must not be sent
-/// to every agent.
-static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
-
 impl FleetTarget {
-    /// Returns whether the target's agents must be chosen explicitly instead of defaulting to all
-    /// agents. This applies to heartbeats, whose check-ins go to only one agent, and to targets
-    /// with credentials, which must not be stored at every site.
-    fn needs_named_agents(&self) -> bool {
-        self.kind.has_check_in_url() || self.has_credentials()
-    }
-
-    /// Returns the agents that probe this target, or `None` if the target is not restricted to
-    /// particular agents.
-    pub fn probers(&self) -> Option<&[Name]> {
-        let named = self.agents.as_deref().or(self.group_agents.as_deref());
-        if named.is_none() && self.needs_named_agents() {
-            return Some(&*BUILT_IN_ONLY);
-        }
-        named
-    }
-
-    pub fn probed_by(&self, agent: &Name) -> bool {
-        match self.probers() {
-            Some(list) => list.contains(agent),
-            None => !self.skips_built_in || agent.as_str() != BUILT_IN,
-        }
-    }
-
     /// Returns the target's name and group, which is what patterns are matched against.
     pub fn name_and_group(&self) -> TargetAndGroup<'_> {
         (&self.name, self.group.as_ref())
@@ -295,7 +265,7 @@ impl Fleet {
 
     /// Copies each group's list of agents to the group's targets, as the default for targets that
     /// list no agents.
-    pub(super) fn inherit_group_agents(&mut self) {
+    pub(crate) fn inherit_group_agents(&mut self) {
         for target in &mut self.targets {
             let group = self.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
             let agents = group.map(|group| group.agents.clone());
@@ -307,21 +277,6 @@ impl Fleet {
     pub(crate) fn title_of(&self, group: &Name) -> String {
         let entry = self.groups.iter().find(|entry| entry.name == *group);
         entry.and_then(|entry| entry.title.clone()).unwrap_or_else(|| group.to_string())
-    }
-
-    /// Adds the built-in agent if a target needs it, even though the fleet file doesn't enable it.
-    /// An agent added this way gets no other targets by default, and is not written to the file.
-    pub(super) fn imply_built_in_agent(&mut self) {
-        let [built_in] = &*BUILT_IN_ONLY;
-        let mut restricted = self.targets.iter().filter(|target| target.needs_named_agents());
-        let is_needed = restricted.any(|target| target.probed_by(built_in));
-        if !is_needed || self.agents.iter().any(|agent| agent.name == *built_in) {
-            return;
-        }
-        self.agents.push(FleetAgent::implied());
-        for target in &mut self.targets {
-            target.skips_built_in = true;
-        }
     }
 
     /// Returns the names of the groups that `agent` is a member of.

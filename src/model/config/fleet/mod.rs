@@ -23,6 +23,7 @@ use crate::model::script::{SCRIPT_TIMEOUT, Script};
 use crate::model::{DownWhen, Name, ProbeSettings, SettingsInterner, Target, Want};
 
 mod agents;
+mod assignment;
 mod catalogue;
 mod credentials;
 mod diff;
@@ -36,9 +37,11 @@ mod settings;
 mod target_address;
 mod targets;
 mod validate;
+mod written_secrets;
 mod zones;
 
 pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
+pub(crate) use assignment::{Location, Outcome, Placements, Sighting};
 pub use catalogue::Catalogue;
 pub(crate) use catalogue::{
     AgentNames, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher, Occurrences,
@@ -51,6 +54,7 @@ pub use settings::{Defaults, PageSettings, Settings};
 pub use target_address::default_target_name;
 pub(crate) use target_address::{default_name_for, misspelled_scheme};
 pub use targets::FleetTarget;
+pub(crate) use written_secrets::WrittenSecrets;
 
 /// The contents of a fleet file.
 #[derive(Debug, Clone, PartialEq)]
@@ -134,7 +138,12 @@ pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     fleet.inherit_group_agents();
     fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);
-    if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(text, problems)) }
+    if !problems.is_empty() {
+        return Err(locate_problems(text, problems));
+    }
+    // Assign only now, so that the rules never make a valid file invalid.
+    fleet.assign(None);
+    Ok(fleet)
 }
 
 impl Fleet {
@@ -274,7 +283,7 @@ impl Fleet {
 
     /// Converts a target to the form that is sent to agents, with all defaults filled in and its
     /// variables expanded from `environment`. The timeout is capped at the interval.
-    fn resolved_in(&self, target: &FleetTarget, environment: Environment<'_>) -> Target {
+    pub(crate) fn resolved_in(&self, target: &FleetTarget, environment: Environment<'_>) -> Target {
         let settings = self.settings_of(target);
         let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
         let mut resolved = ProbeSettings {

@@ -158,7 +158,7 @@ fn read_down_when(cx: &mut ParseContext<'_, '_>) -> Option<DownWhen> {
 
 fn write_down_when(value: &DownWhen) -> String {
     match value {
-        DownWhen::All => quote("all"),
+        DownWhen::All | DownWhen::Never => quote("all"),
         DownWhen::Majority => quote("majority"),
         DownWhen::Any => quote("any"),
         DownWhen::AtLeast(count) => count.to_string(),

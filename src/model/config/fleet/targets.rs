@@ -1,5 +1,8 @@
 //! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
+use std::sync::Arc;
+
+use super::assignment::Assignment;
 use super::settings::Settings;
 use super::target_address::default_name_for;
 use crate::base::units::{Family, HostPort};
@@ -23,12 +26,15 @@ pub struct FleetTarget {
     pub family: Family,
     pub want: Want,
     pub exchange: Exchange,
-    /// The agents that the target's own entry lists, if any. Use [`FleetTarget::probers`] to get
-    /// the agents that actually probe the target.
+    /// The agents that the target's own entry lists, if any. [`FleetTarget::probed_by`] tells
+    /// which agents actually probe the target.
     pub agents: Option<Vec<Name>>,
     /// The agents listed by the target's group. They probe the target unless `agents` is set.
     /// `None` if the target has no group, or its group lists no agents.
     pub group_agents: Option<Vec<Name>>,
+    /// The agents that the manager has chosen for a target that names none, unless it is probed by
+    /// all agents.
+    pub(crate) assignment: Option<Arc<Assignment>>,
     /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
     /// the built-in agent is not enabled in the fleet file.
     pub(crate) skips_built_in: bool,
@@ -95,7 +101,7 @@ impl Entry for FleetTarget {
             keys.flag("needs_line", &mut self.settings.needs_line);
         }
         keys.describe(
-            "the agents that probe it; by default its group's agents, or else all agents",
+            "the agents that probe it; by default its group's agents, or else all that may",
         );
         keys.string_list("agents", &mut self.agents, AGENTS_MAX, name_expected);
         keys.describe("targets that this one is reached through");

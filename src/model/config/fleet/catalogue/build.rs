@@ -13,7 +13,7 @@ use super::{Catalogue, Dated, FORGOTTEN, NEVER, eras};
 use crate::model::config::Settings;
 use crate::model::config::fleet::rules::rules;
 use crate::model::maintenance::{Maintenance, Span};
-use crate::model::{NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
+use crate::model::{DownWhen, NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
 
 impl Catalogue {
     /// Parses the catalogue file, skipping damaged lines. Returns the catalogue and the number of
@@ -294,7 +294,10 @@ struct OwnSettings {
 
 impl OwnSettings {
     fn of(version: &Version) -> OwnSettings {
-        let Traits { settings, is_heartbeat, want, .. } = *version.state.traits;
+        let Traits { mut settings, is_heartbeat, want, is_trial, .. } = *version.state.traits;
+        if is_trial {
+            settings.down_when = Some(DownWhen::Never);
+        }
         OwnSettings { settings, is_heartbeat, want }
     }
 

@@ -118,6 +118,10 @@ pub(super) struct Traits {
     /// The agents assigned to this target. `None` means the agents of the target's group, or all
     /// agents if the group lists none.
     pub agents: Option<Vec<Name>>,
+    /// Whether the manager chose `agents`, in which case they don't identify the target.
+    pub is_derived: bool,
+    /// Whether the agents were only trying to find the target, so that it could not be down.
+    pub is_trial: bool,
     /// The target's own settings that affect how its results are evaluated.
     pub settings: Settings,
     /// Whether the target is a heartbeat. The fleet's defaults don't apply to heartbeats.
@@ -309,11 +313,23 @@ impl TargetState {
     /// The name and address must come first, because the fast path in `Entry::parse` relies on that
     /// order.
     fn write(&self, o: &mut Object<'_>) {
-        let Traits { group, agents, settings, is_heartbeat, want, check, depends_on, tags, was } =
-            &*self.traits;
+        let Traits {
+            group,
+            agents,
+            settings,
+            is_heartbeat,
+            want,
+            check,
+            depends_on,
+            tags,
+            was,
+            is_derived,
+            is_trial,
+        } = &*self.traits;
         o.field("name", &self.name).field("address", &self.address);
         o.field("group", group).field("agents", agents).field("was", was);
         write_settings(o, settings).field("heartbeat", &is_heartbeat.then_some(true));
+        o.field("derived", &is_derived.then_some(true)).field("trial", &is_trial.then_some(true));
         if *want != Want::default() {
             o.field("want", want);
         }
@@ -332,6 +348,8 @@ impl TargetState {
         let traits = Traits {
             group: read_member(members, "group")?,
             agents: read_member(members, "agents")?,
+            is_derived: read_or(members, "derived", false)?,
+            is_trial: read_or(members, "trial", false)?,
             settings: read_settings(members)?,
             is_heartbeat: read_or(members, "heartbeat", false)?,
             want: read_or(members, "want", Want::default())?,
@@ -406,7 +424,7 @@ impl Field for DownWhen {
 
     fn write(&self, out: &mut String) {
         match self {
-            DownWhen::All => json::string(out, "all"),
+            DownWhen::All | DownWhen::Never => json::string(out, "all"),
             DownWhen::Majority => json::string(out, "majority"),
             DownWhen::Any => json::string(out, "any"),
             DownWhen::AtLeast(count) => u64::from(*count).write(out),

@@ -248,7 +248,27 @@ impl Catalogue {
         let last = known.latest();
         let mut first_agent = last.state.traits.agents.as_ref().and_then(|agents| agents.first());
         self.visit_agents(last, |_, agents| first_agent = agents.and_then(<[Name]>::first));
-        (&last.state.address, first_agent)
+        (&last.state.address, first_agent.filter(|_| !last.state.traits.is_derived))
+    }
+
+    /// Returns the agents that were probing `target` when the catalogue was last updated, or `None`
+    /// if the target is new or has another address now.
+    pub(crate) fn last_agents(&self, target: &FleetTarget) -> Option<Vec<Name>> {
+        let known = self.listed(&target.name).or_else(|| self.listed(target.was.as_ref()?))?;
+        let last = known.latest();
+        if last.state.address != target.address {
+            return None;
+        }
+        let mut listed = None;
+        self.visit_agents(last, |_, agents| listed = agents);
+        let mut agents = Vec::new();
+        for (name, history) in &self.agents {
+            let Some((_, Some(membership))) = history.last() else { continue };
+            if listed.map_or(!membership.is_implied, |listed| listed.contains(name)) {
+                agents.push(name.clone());
+            }
+        }
+        Some(agents)
     }
 }
 

@@ -268,6 +268,11 @@ impl Matcher {
         self.find(name, at).target()
     }
 
+    /// Returns the address at which the agent probes the target that it calls `name`, if known.
+    pub fn address_of(&self, name: &Name) -> Option<&HostPort> {
+        Some(&self.slot(name)?.probing.address)
+    }
+
     /// Like [`Matcher::target`], but for a result whose address is known.
     pub fn target_at(&self, name: &Name, address: &HostPort, at: Wall) -> Option<&CatalogueTarget> {
         let outcome = match self.slot(name).filter(|slot| slot.probing.address == *address) {

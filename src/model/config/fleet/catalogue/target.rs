@@ -167,6 +167,12 @@ impl CatalogueTarget {
         Versioned::new(literal(self.latest()), earlier)
     }
 
+    /// Returns whether the target's agents were only trying to find it at the time `at`, so that
+    /// their failures say nothing about it.
+    pub(crate) fn is_on_trial_at(&self, at: Wall) -> bool {
+        self.version_at(at).state.traits.is_trial
+    }
+
     /// Returns the name and group that the fleet file gave the target at the time `at`.
     pub fn name_and_group_at(&self, at: Wall) -> TargetAndGroup<'_> {
         let state = &self.version_at(at).state;

@@ -356,11 +356,14 @@ pub(super) fn state_of(target: &FleetTarget, traits: Arc<Traits>) -> TargetState
 /// Returns the properties of `target` that the catalogue records, other than its name and address.
 /// `id_of` resolves the names in `depends_on`; those that it can't resolve are dropped.
 pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<TargetId>) -> Traits {
-    let inherits_agents =
-        target.agents.is_none() && target.probers() == target.group_agents.as_deref();
+    let agents = target.assigned_agents();
+    let inherits_agents = target.agents.is_none() && agents == target.group_agents.as_deref();
+    let assignment = target.assignment.as_ref().filter(|_| target.probers().is_none());
     Traits {
         group: target.group.clone(),
-        agents: if inherits_agents { None } else { target.probers().map(<[Name]>::to_vec) },
+        agents: if inherits_agents { None } else { agents.map(<[Name]>::to_vec) },
+        is_derived: assignment.is_some(),
+        is_trial: assignment.is_some_and(|assignment| assignment.is_trial),
         settings: rule_settings(target.effective_settings(Settings::default())),
         is_heartbeat: target.kind.has_check_in_url(),
         want: target.want,

@@ -1,0 +1,218 @@
+//! Explains who probes a target and why, and warns where the user should choose.
+
+use std::collections::BTreeMap;
+
+use super::placement::{Placement, Placements, Stage, written_scope};
+use super::{Roster, Rule};
+use crate::base::secret::Secrecy;
+use crate::base::text::format_list;
+use crate::base::units::AddressScope;
+use crate::model::Name;
+use crate::model::config::{Fleet, FleetTarget};
+
+/// Maximum number of agents or targets that a message lists by name.
+const NAMED_MAX: usize = 10;
+const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
+
+impl Fleet {
+    /// Returns a phrase such as `attic, because its group says so`, which completes "probed by".
+    /// The fleet must have been [assigned](Fleet::assign) with the same `placements`.
+    pub(crate) fn describe_probers(&self, target: &FleetTarget, placements: &Placements) -> String {
+        let agents = self.agents.iter().map(|agent| agent.name.clone());
+        let agents: Vec<Name> = match target.assigned_agents() {
+            Some(assigned) => assigned.to_vec(),
+            None => agents.filter(|agent| target.probed_by(agent)).collect(),
+        };
+        let who = if agents.is_empty() { "nobody".into() } else { format_list(&agents, NAMED_MAX) };
+        format!("{who}, because {}", self.reasons(target, placements.of(target)).join(", and "))
+    }
+
+    /// Returns a log line for the targets that have other agents than in `before`, which is the
+    /// same fleet with earlier placements.
+    pub(crate) fn reassignments_since(&self, before: &Fleet, now: &Placements) -> Vec<String> {
+        let pairs = self.targets.iter().zip(&before.targets);
+        let changed = pairs.filter(|(target, old)| {
+            let mut agents = self.agents.iter().map(|agent| &agent.name);
+            agents.any(|agent| target.probed_by(agent) != old.probed_by(agent))
+        });
+        self.describe_all(changed.map(|(target, _)| target), now)
+    }
+
+    /// Returns a line that says who probes `targets` and why, or several lines if they differ.
+    pub(crate) fn describe_all<'t>(
+        &self,
+        targets: impl Iterator<Item = &'t FleetTarget>,
+        placements: &Placements,
+    ) -> Vec<String> {
+        let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for target in targets {
+            let description = self.describe_probers(target, placements);
+            names.entry(description).or_default().push(target.name.as_str());
+        }
+        let lines = names.iter().map(|(description, names)| {
+            format!("{}: probed by {description}", format_list(names, NAMED_MAX))
+        });
+        lines.collect()
+    }
+
+    fn reasons(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<String> {
+        let reason = match &target.group {
+            _ if target.agents.is_some() => "its \"agents\" key says so".to_string(),
+            Some(group) if target.group_agents.is_some() => format!("its group {group} says so"),
+            _ if target.kind.has_check_in_url() => {
+                "a heartbeat that names no agent checks in at the manager".to_string()
+            }
+            _ if target.has_credentials() => {
+                "credentials reach only the agents that a target or its group names".to_string()
+            }
+            _ => return Roster::of(self).reasons(target, placement),
+        };
+        vec![reason]
+    }
+
+    /// Returns warnings about addresses that have answered in several places, and about targets
+    /// that have more agents than the rules would give them.
+    pub(crate) fn placement_warnings(&self, placements: &Placements) -> Vec<String> {
+        let roster = Roster::of(self);
+        let mut warnings = Vec::new();
+        for target in self.targets.iter().filter(|target| target.probers().is_none()) {
+            if let Some(placement) = placements.of(target) {
+                warnings.extend(roster.warning(target, placement));
+            }
+        }
+        if warnings.len() > NAMED_MAX {
+            let more = warnings.drain(NAMED_MAX..).count();
+            warnings.push(format!("the same applies to {more} more"));
+        }
+        warnings
+    }
+
+    /// Returns warnings about checks that agents in groups don't get because of a secret, or do get
+    /// although they may contain one.
+    pub(crate) fn secret_warnings(&self) -> Vec<String> {
+        let roster = Roster::of(self);
+        let mut withheld = Vec::new();
+        let mut exposed = Vec::new();
+        for target in self.targets.iter().filter(|target| target.probers().is_none()) {
+            if roster.rules(target, None).any(|(_, rule)| rule == Rule::Secret) {
+                withheld.push(target.name.as_str());
+            } else if target.exchange.secrecy() == Secrecy::Possible
+                && roster
+                    .rules(target, None)
+                    .any(|(agent, rule)| agent.is_grouped && rule.assigns())
+            {
+                exposed.push(target.name.as_str());
+            }
+        }
+        let mut warnings = Vec::new();
+        for (names, problem) in [
+            (
+                withheld,
+                "a header or request body may be secret, so agents in groups don't get the check",
+            ),
+            (
+                exposed,
+                "agents in groups get the query or \"send\" step, which may contain a secret",
+            ),
+        ] {
+            if !names.is_empty() {
+                warnings.push(format!(
+                    "{}: {problem}; {HOW_TO_CHOOSE}",
+                    format_list(&names, NAMED_MAX)
+                ));
+            }
+        }
+        warnings
+    }
+}
+
+impl Roster<'_> {
+    /// Lists the agents for which `wanted` decides, or returns `None` if there are none.
+    fn agents_by_rule(
+        &self,
+        target: &FleetTarget,
+        placement: Option<&Placement>,
+        wanted: Rule,
+    ) -> Option<String> {
+        let rules = self.rules(target, placement).filter(|(_, rule)| *rule == wanted);
+        let names: Vec<&str> = rules.map(|(candidate, _)| candidate.agent.name.as_str()).collect();
+        (!names.is_empty()).then(|| format_list(&names, NAMED_MAX))
+    }
+
+    fn reasons(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<String> {
+        let mut reasons = Vec::new();
+        if self.candidates.len() > 1 {
+            reasons.extend(placement.and_then(|placement| placement.describe(target)));
+        }
+        for (rule, reason) in [
+            (Rule::Secret, "the check has a secret, which is kept from the agents in groups"),
+            (Rule::OtherCustomer, "its group has a token, so it is kept from other groups' agents"),
+            (Rule::Anchor, "it is an anchor of"),
+            (Rule::Kept, "it stays with the agents that probed it before the upgrade"),
+        ] {
+            match self.agents_by_rule(target, placement, rule) {
+                Some(agents) if rule == Rule::Anchor => reasons.push(format!("{reason} {agents}")),
+                Some(agents) => reasons.push(format!("{reason} ({agents})")),
+                None => {}
+            }
+        }
+        if reasons.is_empty() {
+            reasons.push("it names no agents".to_string());
+        }
+        reasons
+    }
+
+    fn warning(&self, target: &FleetTarget, placement: &Placement) -> Option<String> {
+        let name = &target.name;
+        if placement.is_held() && !placement.rivals.is_empty() {
+            let holders = format_list(&placement.holders, NAMED_MAX);
+            let rivals = format_list(&placement.rivals, NAMED_MAX);
+            return Some(format!(
+                "{name}: the private address {} has answered in different networks, where it may \
+                 be a different device: to {holders}, and to {rivals}; {HOW_TO_CHOOSE}",
+                target.address.host
+            ));
+        }
+        // Leave out the agents that the rules would assign anyway.
+        let fresh = Placement { kept: Vec::new(), ..placement.clone() };
+        let mut surplus = Vec::new();
+        let rules = self.rules(target, Some(placement)).zip(self.rules(target, Some(&fresh)));
+        for ((candidate, rule), (_, new_rule)) in rules {
+            let is_settled = fresh.is_held() || new_rule == Rule::OtherCustomer;
+            if rule == Rule::Kept && !new_rule.assigns() && is_settled {
+                surplus.push(candidate.agent.name.as_str());
+            }
+        }
+        (!surplus.is_empty()).then(|| {
+            format!(
+                "{name}: still probed by {}, which would not get a new target with this address \
+                 and group; {HOW_TO_CHOOSE}",
+                format_list(&surplus, NAMED_MAX)
+            )
+        })
+    }
+}
+
+impl Placement {
+    fn describe(&self, target: &FleetTarget) -> Option<String> {
+        let scope = written_scope(target);
+        let subject = match scope {
+            _ if self.stage == Stage::Pinned => {
+                return Some("an earlier release pinned its address".to_string());
+            }
+            Some(AddressScope::Own) if self.is_held() => "its loopback address",
+            Some(AddressScope::Private) => "its private address",
+            None if !self.private_for.is_empty() => "its name has a private address, which",
+            _ => return None,
+        };
+        Some(match self.stage {
+            Stage::Home => format!("{subject} has answered in the manager's network"),
+            Stage::Elsewhere => {
+                let holders = format_list(&self.holders, NAMED_MAX);
+                format!("{subject} has answered only at the place of {holders}")
+            }
+            Stage::Unanswered => format!("{subject} has not answered anywhere yet"),
+            _ => format!("{subject} will stay with the first place where it answers"),
+        })
+    }
+}

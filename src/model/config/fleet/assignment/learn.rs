@@ -1,0 +1,359 @@
+//! Finds the place of each private address from the agents' latest results.
+//!
+//! A private address means one device in one place. The manager's LAN has the first claim to it,
+//! then the agents without a group, and then the others. Once a place holds an address, failures
+//! never move it, because a device that has died must not be replaced by its twin in another house.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::placement::{Placement, Placements, Stage, UNTRIED, add_name, key_of, written_scope};
+use super::{Candidate, Roster, Rule};
+use crate::base::units::AddressScope;
+use crate::model::config::{Fleet, FleetTarget};
+use crate::model::{FailureKind, Name, Want};
+
+/// Where an agent is. Agents at the same location see the same devices.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Location {
+    /// The manager's host or LAN.
+    Home,
+    /// Another network, identified by the address or IPv6 prefix that its agents connect from.
+    Behind(IpAddr),
+}
+
+/// What an agent's latest probe of an address says about its place. Later variants say more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub(crate) enum Outcome {
+    #[default]
+    Untried,
+    /// The probe failed on the agent's side.
+    Inconclusive,
+    /// The host name doesn't exist for the agent.
+    Unresolved,
+    Unanswered,
+    /// The device has answered, even if its answer failed the check.
+    Answered,
+}
+
+impl Outcome {
+    /// Classifies a probe that failed with `why`, or succeeded if that is `None`.
+    pub(crate) fn of(why: Option<FailureKind>, want: Want) -> Outcome {
+        match why {
+            // A port that must be closed passes its check from any network.
+            None if want == Want::Closed => Outcome::Unanswered,
+            None => Outcome::Answered,
+            Some(why) if why.is_agent_side() => Outcome::Inconclusive,
+            Some(FailureKind::Dns) => Outcome::Unresolved,
+            // A refusal may come from a firewall, or from another device at the same address.
+            Some(FailureKind::Refused) => Outcome::Unanswered,
+            Some(why) if why.is_response() => Outcome::Answered,
+            Some(_) => Outcome::Unanswered,
+        }
+    }
+}
+
+/// What the manager knows about one agent and one target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub(crate) struct Sighting {
+    /// `None` if the agent has not connected since the manager started.
+    pub location: Option<Location>,
+    /// Whether the agent is connected and has the target, so that a result can be expected.
+    pub is_probing: bool,
+    pub outcome: Outcome,
+    /// The scope of the address that the target's host name last resolved to.
+    pub scope: Option<AddressScope>,
+    /// Whether any recent probe has succeeded.
+    pub has_succeeded: bool,
+}
+
+/// An agent that could be given an address, and what it has seen there.
+struct Witness<'f> {
+    name: &'f Name,
+    is_grouped: bool,
+    seen: Sighting,
+}
+
+impl Witness<'_> {
+    /// Returns the agent's location if it currently gets an answer.
+    fn answer_location(&self) -> Option<Location> {
+        self.seen.location.filter(|_| self.seen.outcome == Outcome::Answered)
+    }
+
+    /// Returns the order in which agents may claim an address, lowest first.
+    fn rank(&self) -> u8 {
+        if self.seen.location == Some(Location::Home) { 0 } else { 1 + u8::from(self.is_grouped) }
+    }
+
+    fn has_failed(&self) -> bool {
+        matches!(self.seen.outcome, Outcome::Unresolved | Outcome::Unanswered)
+    }
+}
+
+impl Placements {
+    /// Returns the placements that follow from the agents' latest results. `sighting` looks up an
+    /// agent (the second argument) and a target. Addresses that have left the fleet are dropped.
+    pub(crate) fn learn(
+        &self,
+        fleet: &Fleet,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) -> Placements {
+        let mut by_address: BTreeMap<String, Vec<&FleetTarget>> = BTreeMap::new();
+        for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
+            if written_scope(target).is_none() || self.of(target).is_some() {
+                by_address.entry(key_of(target)).or_default().push(target);
+            }
+        }
+
+        let roster = Roster::of(fleet);
+        let mut learned = Placements { is_current: self.is_current, ..Placements::default() };
+        for (address, targets) in by_address {
+            let mut placement = self.by_address.get(&address).unwrap_or(&UNTRIED).clone();
+            placement.forget_absent(fleet);
+            let witnesses = roster.witnesses(&targets, &placement, sighting);
+            placement.learn(targets[0], &witnesses);
+            placement.release_kept(&roster, &targets, &witnesses);
+            if placement == *UNTRIED {
+                continue;
+            }
+            if let Some(agents) = roster.pin(&targets, &placement) {
+                learned.pins.insert(address.clone(), agents);
+            }
+            learned.by_address.insert(address, placement);
+        }
+        learned
+    }
+
+    /// Returns the targets that another place holds only because the manager has had no answer.
+    /// The manager should keep trying them, and report an answer as its [`Sighting`].
+    pub(crate) fn held_elsewhere<'f>(&self, fleet: &'f Fleet) -> Vec<&'f FleetTarget> {
+        let mut agents = fleet.agents.iter();
+        let Some(manager) = agents.find(|agent| agent.is_built_in() && !agent.is_implied) else {
+            return Vec::new();
+        };
+        let mut targets = Vec::new();
+        for target in fleet.targets.iter().filter(|target| !target.probed_by(&manager.name)) {
+            let stage = self.of(target).map(|placement| placement.stage);
+            if target.probers().is_none() && stage == Some(Stage::Elsewhere) {
+                targets.push(target);
+            }
+        }
+        targets
+    }
+}
+
+impl<'f> Roster<'f> {
+    /// Returns the agents that only the placement could keep from the `targets` at one address.
+    fn witnesses(
+        &self,
+        targets: &[&FleetTarget],
+        placement: &Placement,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) -> Vec<Witness<'f>> {
+        let mut best: Vec<Option<Sighting>> = vec![None; self.candidates.len()];
+        for target in targets {
+            for ((candidate, rule), best) in self.rules(target, Some(placement)).zip(&mut best) {
+                if rule.assigns() || rule == Rule::OtherPlace {
+                    let seen = sighting(target, &candidate.agent.name);
+                    *best = best.filter(|best| best.outcome >= seen.outcome).or(Some(seen));
+                }
+            }
+        }
+        let mut witnesses = Vec::new();
+        for (&Candidate { agent, is_grouped }, seen) in self.candidates.iter().zip(best) {
+            witnesses.extend(seen.map(|seen| Witness { name: &agent.name, is_grouped, seen }));
+        }
+        witnesses
+    }
+
+    /// Returns the agents to which an earlier release should restrict the `targets` at one address,
+    /// or `None` if it needn't.
+    fn pin(&self, targets: &[&FleetTarget], placement: &Placement) -> Option<Vec<Name>> {
+        let mut agents = placement.holders.clone();
+        let mut is_needed = placement.stage == Stage::Pinned;
+        for Candidate { agent, .. } in &self.candidates {
+            let name = &agent.name;
+            if placement.kept.contains(name) || placement.admits(targets[0], name, false) {
+                add_name(&mut agents, name);
+            } else {
+                is_needed = true;
+            }
+            // An earlier release reads an empty list as "only the agents that have it as an anchor".
+            is_needed |= targets.iter().any(|target| agent.anchors.contains(&target.name));
+        }
+        is_needed.then_some(agents)
+    }
+}
+
+impl Placement {
+    /// Drops the agents that have left the fleet, and searches again if they were the only holders.
+    fn forget_absent(&mut self, fleet: &Fleet) {
+        let agents = || fleet.agents.iter().filter(|agent| !agent.is_implied).chain(&fleet.invited);
+        for names in [
+            &mut self.holders,
+            &mut self.rivals,
+            &mut self.private_for,
+            &mut self.public_for,
+            &mut self.kept,
+        ] {
+            names.retain(|name| agents().any(|agent| agent.name == *name));
+        }
+        self.restart_without_holders();
+    }
+
+    fn restart_without_holders(&mut self) {
+        if self.is_held() && self.holders.is_empty() {
+            self.stage = Stage::Ungrouped;
+            self.rivals.clear();
+            self.private_for.clear();
+        }
+    }
+
+    fn learn(&mut self, target: &FleetTarget, witnesses: &[Witness<'_>]) {
+        if self.stage == Stage::Pinned {
+            return;
+        }
+        if written_scope(target).is_none() {
+            self.learn_resolution(witnesses);
+        }
+        let inside: Vec<&Witness<'_>> =
+            witnesses.iter().filter(|witness| self.is_private_for(target, witness.name)).collect();
+        if inside.is_empty() {
+            return;
+        }
+
+        // Every host has its own loopback address, so no other place can claim the manager's.
+        let is_loopback = written_scope(target) == Some(AddressScope::Own);
+        let answered = inside.iter().filter(|witness| witness.answer_location().is_some());
+        match answered.min_by_key(|witness| witness.rank()) {
+            Some(first) if first.rank() == 0 && self.stage != Stage::Home => {
+                self.rivals
+                    .extend(self.holders.drain(..).filter(|name| name != first.name).take(1));
+                self.stage = Stage::Home;
+                self.holders.push(first.name.clone());
+            }
+            _ if self.is_held() || is_loopback => {}
+            Some(first) => {
+                let is_pending = |other: &Witness<'_>| {
+                    other.seen.is_probing && other.seen.outcome == Outcome::Untried
+                };
+                if !witnesses.iter().any(|other| other.rank() < first.rank() && is_pending(other)) {
+                    self.stage = Stage::Elsewhere;
+                    self.holders.push(first.name.clone());
+                }
+            }
+            None => self.advance_search(&inside),
+        }
+        if self.is_held() {
+            self.follow_agents(witnesses, &inside, is_loopback);
+        }
+    }
+
+    /// Records for which agents a host name is private.
+    fn learn_resolution(&mut self, witnesses: &[Witness<'_>]) {
+        for witness in witnesses {
+            match witness.seen.scope {
+                Some(AddressScope::Public) => {
+                    add_name(&mut self.public_for, witness.name);
+                    self.private_for.retain(|name| name != witness.name);
+                    self.holders.retain(|name| name != witness.name);
+                }
+                Some(_) => {
+                    add_name(&mut self.private_for, witness.name);
+                    self.public_for.retain(|name| name != witness.name);
+                }
+                None => {}
+            }
+        }
+        self.restart_without_holders();
+        if self.private_for.is_empty() {
+            self.public_for.clear();
+            return;
+        }
+        // An agent that has never resolved a name that is private for others is outside their
+        // network.
+        for Witness { name, seen, .. } in witnesses {
+            if seen.outcome == Outcome::Unresolved && !self.public_for.contains(name) {
+                add_name(&mut self.private_for, name);
+            }
+        }
+    }
+
+    /// Widens or ends the search, once the agents that were trying have had no answer.
+    fn advance_search(&mut self, witnesses: &[&Witness<'_>]) {
+        let mut ungrouped = witnesses.iter().filter(|witness| !witness.is_grouped);
+        if witnesses.iter().all(|witness| witness.has_failed()) {
+            self.stage = Stage::Unanswered;
+        } else if self.stage == Stage::Ungrouped
+            && witnesses.iter().any(|witness| witness.is_grouped)
+            && ungrouped.all(|witness| {
+                !matches!(witness.seen.outcome, Outcome::Untried | Outcome::Answered)
+            })
+        {
+            self.stage = Stage::Everyone;
+        }
+    }
+
+    /// Adds the agents that are at the holders' place, drops holders that have moved away from it,
+    /// and records answers from other places.
+    fn follow_agents(&mut self, all: &[Witness<'_>], inside: &[&Witness<'_>], is_loopback: bool) {
+        let first = all.iter().find(|witness| self.holders.first() == Some(witness.name));
+        let place = match self.stage {
+            Stage::Home => Some(Location::Home),
+            _ => first.and_then(|first| first.seen.location),
+        };
+        let is_here = |witness: &Witness<'_>| place.is_some() && witness.seen.location == place;
+        let here: Vec<&Witness<'_>> = inside.iter().copied().filter(|w| is_here(w)).collect();
+        // On a standby manager at another place, the holders may all be elsewhere.
+        if !here.iter().any(|witness| self.holders.contains(witness.name)) {
+            return;
+        }
+        let answers_here = here.iter().any(|witness| witness.answer_location().is_some());
+
+        for witness in inside {
+            if is_here(witness) {
+                add_name(&mut self.holders, witness.name);
+                self.rivals.retain(|name| name != witness.name);
+            } else if !self.holders.contains(witness.name) {
+                if witness.answer_location().is_some() && !is_loopback {
+                    add_name(&mut self.rivals, witness.name);
+                }
+            } else if answers_here && witness.seen.location.is_some() {
+                self.holders.retain(|name| name != witness.name);
+            }
+        }
+    }
+
+    /// Stops keeping the agents that the rules assign anyway, and those that can't reach the
+    /// address although its holders can.
+    fn release_kept(
+        &mut self,
+        roster: &Roster<'_>,
+        targets: &[&FleetTarget],
+        witnesses: &[Witness<'_>],
+    ) {
+        if self.kept.is_empty() {
+            return;
+        }
+        let mut holders = witnesses.iter().filter(|witness| self.holders.contains(witness.name));
+        let is_answering = holders.any(|witness| witness.seen.outcome == Outcome::Answered);
+        for Witness { name, seen, .. } in witnesses {
+            let is_public = written_scope(targets[0]).or(seen.scope) == Some(AddressScope::Public);
+            let is_assigned = (is_public || self.holders.contains(name))
+                && targets.iter().all(|target| {
+                    let mut rules = roster.rules(target, None);
+                    rules.all(|(it, rule)| it.agent.name != **name || rule != Rule::OtherCustomer)
+                });
+            let is_useless = is_answering
+                && !seen.has_succeeded
+                && matches!(seen.outcome, Outcome::Unresolved | Outcome::Unanswered);
+            if is_assigned || is_useless {
+                self.kept.retain(|kept| kept != *name);
+            }
+        }
+        self.kept.retain(|kept| witnesses.iter().any(|witness| witness.name == kept));
+        if self.kept.is_empty() {
+            self.kept_groups.clear();
+        }
+    }
+}

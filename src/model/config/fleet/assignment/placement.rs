@@ -1,0 +1,242 @@
+//! What a manager remembers about the place of each private address.
+//!
+//! The saved form is a list of `{"address", "agents"}` objects, which release 0.3.0 applies as the
+//! `agents` of the targets at that address. It ignores the other members, and an empty list.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use crate::base::json::{Field, Value, object_fields};
+use crate::base::keyword::words;
+use crate::base::units::AddressScope;
+use crate::model::Name;
+use crate::model::config::{Fleet, FleetTarget};
+
+words! {
+    /// How far the search for the place of an address has come.
+    pub enum Stage {
+        /// The agents without a group are trying the address.
+        Ungrouped = "ungrouped",
+        /// None of those got an answer, so the agents in groups are trying it too.
+        Everyone = "everyone",
+        /// Every agent has tried in vain. They keep probing, and their failures count.
+        Unanswered = "unanswered",
+        /// The address has answered in the manager's LAN.
+        Home = "home",
+        /// The address has answered at another place, but not in the manager's LAN.
+        Elsewhere = "elsewhere",
+        /// An earlier release pinned the address to its agents.
+        Pinned = "pinned",
+    }
+}
+
+/// What is known about the place of one address. It applies to the targets at that address that
+/// name no agents, so it survives a rename.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Placement {
+    pub(super) stage: Stage,
+    /// The agents at the place where the address has answered, starting with the first that got an
+    /// answer.
+    pub(super) holders: Vec<Name>,
+    /// The agents at other places that have had an answer too.
+    pub(super) rivals: Vec<Name>,
+    /// For a host name, the agents that resolve it to a private address or not at all. All other
+    /// agents probe it like any public address.
+    pub(super) private_for: Vec<Name>,
+    /// For such a name, the agents that have resolved it to a public address. If they fail to
+    /// resolve it later, that is an outage.
+    pub(super) public_for: Vec<Name>,
+    /// The agents that probed the address before the upgrade that introduced these rules, and that
+    /// might otherwise lose it.
+    pub(super) kept: Vec<Name>,
+    /// The groups of the targets at this address at the time of that upgrade.
+    pub(super) kept_groups: Vec<Name>,
+}
+
+/// The placement of an address about which nothing is known yet.
+pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(|| Placement {
+    stage: Stage::Ungrouped,
+    holders: Vec::new(),
+    rivals: Vec::new(),
+    private_for: Vec::new(),
+    public_for: Vec::new(),
+    kept: Vec::new(),
+    kept_groups: Vec::new(),
+});
+
+impl Placement {
+    pub(super) fn is_held(&self) -> bool {
+        matches!(self.stage, Stage::Home | Stage::Elsewhere | Stage::Pinned)
+    }
+
+    pub(super) fn keeps(&self, target: &FleetTarget, agent: &Name) -> bool {
+        let has_same_group = target.group.iter().all(|group| self.kept_groups.contains(group));
+        has_same_group && self.kept.contains(agent)
+    }
+
+    pub(super) fn is_private_for(&self, target: &FleetTarget, agent: &Name) -> bool {
+        match written_scope(target) {
+            _ if self.stage == Stage::Pinned => true,
+            Some(scope) => scope != AddressScope::Public,
+            None => self.private_for.contains(agent),
+        }
+    }
+
+    /// Returns whether `agent` may probe the address. `must_wait` is whether other agents are tried
+    /// before this one.
+    pub(super) fn admits(&self, target: &FleetTarget, agent: &Name, must_wait: bool) -> bool {
+        if !self.is_private_for(target, agent) {
+            return true;
+        }
+        if self.is_held() {
+            return self.holders.contains(agent);
+        }
+        // A loopback address is not searched for, and a name is known to be private only for agents
+        // that are already probing it.
+        let is_staged = written_scope(target) == Some(AddressScope::Private);
+        !(is_staged && must_wait && self.stage == Stage::Ungrouped)
+    }
+
+    /// Returns whether `agents` are still searching for the target.
+    pub(super) fn is_trial(&self, target: &FleetTarget, agents: &[Name]) -> bool {
+        matches!(self.stage, Stage::Ungrouped | Stage::Everyone)
+            && self.kept.is_empty()
+            && written_scope(target) != Some(AddressScope::Own)
+            && agents.iter().all(|agent| self.is_private_for(target, agent))
+    }
+}
+
+/// Returns the scope of the target's address, or `None` if it depends on how a name resolves.
+pub(super) fn written_scope(target: &FleetTarget) -> Option<AddressScope> {
+    if target.address.is_loopback() {
+        return Some(AddressScope::Own);
+    }
+    Some(AddressScope::classify(target.address.literal()?.ip(), |_| false))
+}
+
+/// The [`Placement`] of each address, as the fleet file writes it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Placements {
+    pub(super) by_address: BTreeMap<String, Placement>,
+    /// The agents that an earlier release is to use for each address that not all agents probe.
+    pub(super) pins: BTreeMap<String, Vec<Name>>,
+    /// Whether these rules have been applied to the fleet before.
+    pub(super) is_current: bool,
+}
+
+pub(super) fn key_of(target: &FleetTarget) -> String {
+    target.full_address().to_string()
+}
+
+impl Placements {
+    /// Returns the placement of the target's address, or `None` if the address is public as far as
+    /// anybody knows.
+    pub(super) fn of(&self, target: &FleetTarget) -> Option<&Placement> {
+        let is_private = written_scope(target).is_some_and(|scope| scope != AddressScope::Public);
+        let known =
+            if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
+        known.or(is_private.then_some(&*UNTRIED))
+    }
+
+    /// Takes over from an earlier release, unless that has already happened. Each target keeps the
+    /// agents that the fleet's catalogue last recorded for it. Returns whether it took over.
+    pub(crate) fn adopt(&mut self, fleet: &Fleet) -> bool {
+        if std::mem::replace(&mut self.is_current, true) {
+            return false;
+        }
+        for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
+            let Some(agents) = fleet.catalogue.last_agents(target) else { continue };
+            let placement = self.by_address.entry(key_of(target)).or_insert(UNTRIED.clone());
+            placement.kept = if placement.is_held() { placement.holders.clone() } else { agents };
+            if let Some(group) = target.group.as_ref() {
+                add_name(&mut placement.kept_groups, group);
+            }
+        }
+        true
+    }
+}
+
+pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
+    if !names.contains(name) {
+        names.push(name.clone());
+    }
+}
+
+/// One entry of the saved list. An entry without an address marks the list as written by a release
+/// that has these rules.
+#[derive(Default)]
+struct Saved {
+    address: String,
+    agents: Vec<Name>,
+    stage: Option<Stage>,
+    holders: Vec<Name>,
+    rivals: Vec<Name>,
+    private_for: Vec<Name>,
+    public_for: Vec<Name>,
+    kept: Vec<Name>,
+    kept_groups: Vec<Name>,
+}
+
+object_fields!(Saved: address, agents, stage, holders or Vec::<Name>::new(),
+    rivals or Vec::<Name>::new(), private_for or Vec::<Name>::new(), kept or Vec::<Name>::new(),
+    public_for or Vec::<Name>::new(), kept_groups or Vec::<Name>::new());
+
+impl Field for Placements {
+    fn read(value: &Value<'_>) -> Result<Placements, String> {
+        let mut placements = Placements::default();
+        for saved in Vec::<Saved>::read(value)? {
+            let Saved {
+                address,
+                agents,
+                stage,
+                holders,
+                rivals,
+                private_for,
+                public_for,
+                kept,
+                kept_groups,
+            } = saved;
+            let placement = match stage {
+                _ if address.is_empty() => {
+                    placements.is_current = stage.is_some();
+                    continue;
+                }
+                Some(stage) => {
+                    Placement { stage, holders, rivals, private_for, public_for, kept, kept_groups }
+                }
+                None if agents.is_empty() => continue,
+                None => {
+                    Placement { stage: Stage::Pinned, holders: agents.clone(), ..UNTRIED.clone() }
+                }
+            };
+            if !agents.is_empty() {
+                placements.pins.insert(address.clone(), agents);
+            }
+            placements.by_address.insert(address, placement);
+        }
+        Ok(placements)
+    }
+
+    fn write(&self, out: &mut String) {
+        let mut list = Vec::new();
+        for (address, placement) in &self.by_address {
+            let Placement { stage, holders, rivals, private_for, public_for, kept, kept_groups } =
+                placement.clone();
+            list.push(Saved {
+                address: address.clone(),
+                agents: self.pins.get(address).cloned().unwrap_or_default(),
+                stage: Some(stage),
+                holders,
+                rivals,
+                private_for,
+                public_for,
+                kept,
+                kept_groups,
+            });
+        }
+        if self.is_current {
+            list.push(Saved { stage: Some(Stage::Pinned), ..Saved::default() });
+        }
+        list.write(out);
+    }
+}

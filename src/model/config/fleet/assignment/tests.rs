@@ -1,0 +1,266 @@
+//! Plays results from several places against the rules, and checks who probes the target.
+
+use std::collections::HashMap;
+
+use super::*;
+use crate::base::json::{self, Field};
+use crate::base::units::AddressScope;
+use crate::model::config::{KeyRule, parse_fleet};
+use crate::model::{DownWhen, Wall};
+
+/// The manager and `attic` share a LAN, `cabin` and `porch` share another, and `shop` is a
+/// customer's agent.
+const AGENTS: &str = r#""local": true,
+    "agents": [{"name": "attic", "dials_in": true}, {"name": "cabin", "dials_in": true},
+        {"name": "porch", "dials_in": true}, {"name": "shop", "dials_in": true}],
+    "groups": [{"name": "shop", "agents": ["shop"]}, {"name": "bank", "token_file": "t"}]"#;
+const NAS: &str = r#""nas 192.168.1.10:445""#;
+const ALL: &str = "attic cabin porch shop local";
+
+fn parse(text: &str) -> Fleet {
+    parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+}
+
+fn probers(fleet: &Fleet) -> String {
+    let agents = fleet.agents.iter().map(|agent| &agent.name);
+    let names: Vec<Name> =
+        agents.filter(|name| fleet.targets[0].probed_by(name)).cloned().collect();
+    let is_trial = fleet.targets[0].assignment.as_ref().is_some_and(|it| it.is_trial);
+    names.join(" ") + if is_trial { "?" } else { "" }
+}
+
+/// A manager's view of a fleet with one target.
+struct Play {
+    fleet: Fleet,
+    placements: Placements,
+    locations: HashMap<&'static str, Location>,
+}
+
+impl Play {
+    fn new(target: &str) -> Play {
+        let away = |last: u8| Location::Behind([198, 51, 100, last].into());
+        let locations = HashMap::from([
+            ("local", Location::Home),
+            ("attic", Location::Home),
+            ("cabin", away(1)),
+            ("porch", away(1)),
+            ("shop", away(2)),
+        ]);
+        let mut fleet = parse(&format!(r#"{{{AGENTS}, "targets": [{target}]}}"#));
+        let placements = Placements::default();
+        fleet.assign(Some(&placements));
+        Play { fleet, placements, locations }
+    }
+
+    /// A fleet that an earlier release has been monitoring from all agents, with `pins` saved.
+    fn upgraded(target: &str, pins: &str) -> Play {
+        let mut play = Play::new(target);
+        play.fleet.targets[0].assignment = None;
+        play.fleet.update_catalogue(Wall(1));
+        play.placements = Placements::read(&json::parse(pins.as_bytes()).unwrap()).unwrap();
+        play.placements.adopt(&play.fleet);
+        play.fleet.assign(Some(&play.placements));
+        play
+    }
+
+    /// Gives each agent of [`ALL`] an outcome, and returns who probes afterwards: `+` answered,
+    /// `x` unanswered, `p` answered at a public address, `n` no such name, `!` could not probe,
+    /// `.` no result yet, `-` offline. A trailing `?` marks a trial.
+    fn see(&mut self, outcomes: &str) -> String {
+        let outcomes: HashMap<&str, char> = ALL.split(' ').zip(outcomes.chars()).collect();
+        self.placements = self.placements.learn(&self.fleet, &|target, agent| {
+            let letter = outcomes[agent.as_str()];
+            let location = self.locations.get(agent.as_str()).copied().filter(|_| letter != '-');
+            let is_probing = letter != '-' && target.probed_by(agent);
+            let (outcome, scope) = match letter {
+                _ if !is_probing => (Outcome::Untried, None),
+                '+' => (Outcome::Answered, Some(AddressScope::Private)),
+                'x' => (Outcome::Unanswered, Some(AddressScope::Private)),
+                'p' => (Outcome::Answered, Some(AddressScope::Public)),
+                'n' => (Outcome::Unresolved, None),
+                '!' => (Outcome::Inconclusive, None),
+                _ => (Outcome::Untried, None),
+            };
+            Sighting { location, is_probing, outcome, scope, has_succeeded: false }
+        });
+        // Every step also survives a restart.
+        let saved = Placements::read(&json::parse(self.placements.json().as_bytes()).unwrap());
+        assert_eq!(saved.as_ref(), Ok(&self.placements));
+        self.fleet.assign(Some(&self.placements));
+        probers(&self.fleet)
+    }
+
+    fn warnings(&self) -> String {
+        self.fleet.placement_warnings(&self.placements).concat()
+    }
+}
+
+#[test]
+fn the_first_rule_that_applies_decides() {
+    let http = |options: &str| format!(r#""script": {{"preset": "http", {options}}}"#);
+    let ungrouped = "attic cabin porch local";
+    for (keys, expected) in [
+        (r#""tags": []"#.to_string(), ALL),
+        (r#""agents": ["shop"], "#.to_string() + &http(r#""request_body": "a""#), "shop"),
+        (r#""group": "shop", "#.to_string() + &http(r#""request_body": "a""#), "shop"),
+        (http(r#""user": "me""#), "local"),
+        (http(r#""headers": {"X-Api-Key": "a"}"#), ungrouped),
+        (http(r#""request_body": "a""#), ungrouped),
+        (http(r#""headers": {"User-Agent": "a"}"#), ALL),
+        (http(r#""path": "/?token=a""#), ALL),
+        (r#""group": "bank", "down_when": 5"#.to_string(), ungrouped),
+        (r#""group": "websites""#.to_string(), ALL),
+    ] {
+        let play = Play::new(&format!(r#"{{"name": "t", "address": "203.0.113.1:80", {keys}}}"#));
+        assert_eq!(probers(&play.fleet), expected, "{keys}");
+    }
+}
+
+#[test]
+fn the_manager_takes_what_nobody_may_probe_and_an_agent_keeps_its_anchors() {
+    for (anchors, expected) in [("", "local"), (r#", "anchors": ["t"]"#, "shop")] {
+        let fleet = parse(&format!(
+            r#"{{"agents": [{{"name": "shop", "dials_in": true{anchors}}}],
+                "groups": [{{"name": "shop", "agents": ["shop"]}}],
+                "targets": [{{"name": "t", "address": "h:80",
+                    "script": {{"preset": "http", "request_body": "a"}}}}, "www h:443"]}}"#
+        ));
+        assert_eq!(probers(&fleet), expected);
+        let mut others = fleet.agents.iter().filter(|agent| agent.is_built_in());
+        assert!(others.all(|manager| !fleet.targets[1].probed_by(&manager.name)));
+        assert_eq!(parse(&fleet.to_json()), fleet);
+    }
+}
+
+#[test]
+fn a_private_address_stays_with_one_place() {
+    let trying = "attic cabin porch local?";
+    let widened = "attic cabin porch shop local?";
+    for steps in [
+        &[
+            (".....", trying),
+            ("-+..+", "local"),
+            ("x+..x", "attic local"),
+            ("x+++x", "attic local"),
+        ][..],
+        &[(".+...", trying), ("x+..x", "cabin porch"), ("+xx++", "cabin porch")],
+        &[("-+-.x", "cabin")],
+        &[("x--+x", trying), ("xx!+x", widened), ("xx!+x", "shop")],
+        &[("xxxxx", widened), ("xxx-x", widened), ("xxxxx", ALL), ("x+x+x", "cabin porch")],
+    ] {
+        let mut play = Play::new(NAS);
+        for (outcomes, expected) in steps {
+            assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
+        }
+    }
+}
+
+#[test]
+fn a_trial_cannot_make_a_target_down() {
+    let mut play =
+        Play::new(r#"{"name": "nas", "address": "192.168.1.10:445", "down_when": "any"}"#);
+    play.fleet.update_catalogue(Wall(10));
+    play.see("x+..x");
+    play.fleet.update_catalogue(Wall(20));
+    play.fleet.targets[0].name = "files".parse().unwrap();
+    play.fleet.update_catalogue(Wall(30));
+
+    let text = play.fleet.catalogue.to_text();
+    let (catalogue, _) = super::super::Catalogue::parse(text.as_bytes(), Wall(40), |_| {});
+    let rules = &catalogue.listed(&play.fleet.targets[0].name).unwrap().rules;
+    let quorums = [15, 25, 35].map(|at| rules.at(Wall(at)).down_when);
+    assert_eq!(quorums, [DownWhen::Never, DownWhen::Any, DownWhen::Any]);
+}
+
+#[test]
+fn two_places_that_have_answered_are_named() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+x.+"), "attic local");
+    assert!(play.warnings().contains("to local, attic, and to cabin; to choose"));
+    assert!(
+        play.placements
+            .json()
+            .contains(r#""address":"192.168.1.10:445","agents":["local","attic"]"#)
+    );
+}
+
+#[test]
+fn an_agent_that_is_carried_elsewhere_loses_the_address() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("+xx.+"), "attic local");
+    play.locations.insert("attic", play.locations["cabin"]);
+    assert_eq!(play.see("+xx.x"), "attic local");
+    assert_eq!(play.see("+xx.+"), "local");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
+fn the_search_starts_again_when_the_holders_are_removed() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+-.x"), "cabin");
+    play.fleet.set_invited(|agent| agent.name.as_str() == "cabin");
+    assert_eq!(play.see("-----"), "");
+    play.fleet.invited.clear();
+    assert_eq!(play.see("....."), "attic porch local?");
+}
+
+#[test]
+fn a_name_is_private_only_for_the_agents_that_resolve_it_so() {
+    for (steps, expected) in [
+        (&["ppppp"][..], ALL),
+        (&["pnnnn"], ALL),
+        (&["+pn++"], "attic cabin local"),
+        (&["+pn++", "xnn+x"], "attic cabin local"),
+        (&["n+nnn"], "cabin porch"),
+        (&["+nnn+", "pnnnp"], ALL),
+    ] {
+        let mut play = Play::new(r#""nas nas.example.org:445""#);
+        let last = steps.iter().map(|outcomes| play.see(outcomes)).last();
+        assert_eq!(last.unwrap(), expected, "{steps:?}");
+    }
+}
+
+#[test]
+fn a_loopback_address_is_restricted_only_if_it_answers_at_the_manager() {
+    assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("+++++"), "attic local");
+    assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("x+++x"), ALL);
+}
+
+#[test]
+fn an_upgrade_keeps_the_agents_that_reach_a_target() {
+    let mut play = Play::upgraded(NAS, "[]");
+    assert_eq!(play.see("xxxxx"), ALL);
+    assert_eq!(play.see("+x-++"), "attic porch shop local");
+    assert!(play.warnings().contains("and to shop"), "{}", play.warnings());
+
+    let mut play =
+        Play::upgraded(r#"{"name": "t", "address": "203.0.113.1:1", "group": "bank"}"#, "[]");
+    assert_eq!(play.see("ppppp"), ALL);
+    assert!(play.warnings().starts_with("t: still probed by shop,"), "{}", play.warnings());
+
+    let mut play = Play::upgraded(r#""www www.example.org:80""#, "[]");
+    assert_eq!(play.see("ppppp"), ALL);
+    assert_eq!(play.placements.by_address.len(), 0);
+
+    let secret =
+        r#"{"name": "t", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#;
+    assert_eq!(Play::upgraded(secret, "[]").see("....."), "attic cabin porch local");
+}
+
+#[test]
+fn the_pins_of_an_earlier_release_stay() {
+    let mut play = Play::upgraded(NAS, r#"[{"address": "192.168.1.10:445", "agents": ["cabin"]}]"#);
+    assert_eq!(play.see("+x+++"), "cabin");
+    assert!(play.placements.json().contains(r#""agents":["cabin"]"#));
+}
+
+#[test]
+fn validation_warns_about_secrets_and_agents_in_groups() {
+    let play = Play::new(
+        r#""open http://h/", "query http://h/?id=1", {"name": "sent", "address": "h:1", "script": [{"send": "a"}]},
+        {"name": "body", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#,
+    );
+    let warnings = play.fleet.secret_warnings();
+    let subjects: Vec<&str> = warnings.iter().filter_map(|line| line.split(':').next()).collect();
+    assert_eq!(subjects, ["body", "query, sent"]);
+}
