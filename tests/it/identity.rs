@@ -324,7 +324,9 @@ fn forgetting_a_group_keeps_the_time_in_other_groups() {
     provider
         .command(&["remove", "group:bolt", "--with-data"])
         .code(0)
-        .stdout_has("dev0, dev3 removed");
+        .stdout_has("dev0, dev3 removed")
+        .stdout_has("hidden from reports, pages and exports: the results of dev0, dev2, dev3")
+        .stdout_has("stays on disk:");
     assert_eq!(provider.figures("group:acme"), acme);
     assert_eq!(provider.figures("group:core"), core);
     let period = ["export", "--since", &provider.period[0], "--until", &provider.period[1]];

@@ -138,7 +138,7 @@ pub(super) const LOCK_OUT: FileOperation = FileOperation("@lock-out", |data, nam
 });
 
 /// Handles `revoke` in the running manager.
-pub(super) fn handle_revoke(core: &Core, agent: &Name) -> Result<()> {
+pub(super) fn handle_revoke(core: &Arc<Core>, agent: &Name) -> Result<()> {
     let Some(link) = core.link_named(agent) else {
         return invitations::revoke(core.data(), agent);
     };
@@ -147,7 +147,7 @@ pub(super) fn handle_revoke(core: &Core, agent: &Name) -> Result<()> {
     invitations::revoke(core.data(), agent)?;
     invitations::record_revoked(core.data(), agent, &keys)?;
     // If the fleet file has errors, the agent stays in the fleet, and must be shown as revoked.
-    if core.load_error().is_some() {
+    if core.reload_now().is_err() {
         link.check_key();
     }
     Ok(())
@@ -365,6 +365,8 @@ mod tests {
             files::replace(&path, b"#").unwrap();
             if is_running {
                 handle_revoke(&core, &attic).unwrap();
+                let link = core.snapshot(core.now()).agents[0].link.clone();
+                assert!(link.unwrap().is_revoked);
             } else {
                 DELETE_KEYS.run(data, format!("attic\n{}", path.display()).as_bytes()).unwrap();
             }
