@@ -12,6 +12,7 @@ use super::Board;
 use super::agents::{MAX_LISTED_NAMES, describe_path_fault};
 use super::blind_spots::NOT_DELIVERING;
 use super::rows::latest_result;
+use super::shared_agent::{VisibleTrouble, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
 use super::targets::describe_partial_outage;
@@ -71,7 +72,7 @@ pub(super) fn describe_change(
             format!("certificate of {name} {}", status.unwrap_or_default())
         }
         Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
-            format!("{name} up, but {}", describe_partial_outage(&board.rows, target))
+            format!("{name} up, but {}", describe_partial_outage(&board.rows, target, audience))
         }
         Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
             describe_target(board, target, change, audience)
@@ -157,7 +158,15 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Sel
         }
         (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience),
         (Condition::Flapping, _) => return site_text::describe_flapping(board, agent, is.since),
-        (Condition::Trouble, _) => link.and_then(|link| link.problems().next()).unwrap_or_default(),
+        (Condition::Trouble, _) => {
+            match visible_trouble(&board.agents, &board.rows, &board.agents[agent].name, audience) {
+                VisibleTrouble::All => {
+                    link.and_then(|link| link.problems().next()).unwrap_or_default()
+                }
+                VisibleTrouble::Restricted(problem) => problem,
+                VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
+            }
+        }
         (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
         (_, Condition::Trouble) => format!("works again{suffix}"),
         (_, Condition::Flapping) => format!("is stable again{suffix}"),

@@ -18,7 +18,7 @@ pub enum VisibleTrouble {
     /// message about the agent.
     All,
     /// The receiver is subscribed to only some of the agent's targets. The string describes the
-    /// problem without mentioning the other targets.
+    /// problem without mentioning the other targets, and is worded to follow "agent NAME".
     Restricted(String),
     /// None of the agent's problems affects the targets that the alert receiver subscribes to.
     Unaffected,
@@ -45,7 +45,7 @@ pub(super) fn visible_trouble(
         return VisibleTrouble::All;
     }
     match restrict_link(link, &selected, selection).problems().next() {
-        Some(problem) => VisibleTrouble::Restricted(format!("agent {name} {problem}")),
+        Some(problem) => VisibleTrouble::Restricted(problem),
         None => VisibleTrouble::Unaffected,
     }
 }
@@ -70,11 +70,8 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(with_host_name.count() as u64);
 
-    // Discard `limitations`, the list of targets that the agent can't check as configured, unless
-    // it includes a selected target. Keeping the whole list is safe, because the names of
-    // unselected targets are redacted later.
-    restricted.limitations.take_if(|limitations| {
-        selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
-    });
+    if let Some(limitations) = &mut restricted.limitations {
+        *limitations = limitations.only_of(|target| selection.has_target(target)).into();
+    }
     restricted
 }

@@ -216,6 +216,13 @@ impl Limitations {
         matches!(self.0.get(target), Some(Limitation::Downgraded(_)))
     }
 
+    /// Returns the limitations of the targets for which `is_selected` is true.
+    pub(crate) fn only_of(&self, is_selected: impl Fn(&Name) -> bool) -> Limitations {
+        let mut selected = self.0.clone();
+        selected.retain(|target, _| is_selected(target));
+        Limitations(selected)
+    }
+
     /// Describes which targets an agent can't check as configured, and how to fix that. The text
     /// completes the sentence "agent NAME ...". Returns `None` if there are no limitations.
     pub(crate) fn describe(&self) -> Option<String> {

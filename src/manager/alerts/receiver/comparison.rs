@@ -279,17 +279,10 @@ impl Comparison<'_> {
             if let Some(text) = texts.get(&event.subject) {
                 event.text.clone_from(text);
             }
-            if let VisibleTrouble::Restricted(text) =
-                self.visible_trouble(source, &event.subject, event.is)
-            {
-                event.text = text;
-            }
+
             for detail in source.site_details(event, self.part) {
                 event.text += &format!("; {detail}");
             }
-            event.text = self.part.redact(&event.text, |name| {
-                name != event.subject.name() && source.has_target(name)
-            });
         }
         (events, unwanted)
     }

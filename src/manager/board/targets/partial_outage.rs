@@ -15,6 +15,7 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
+use crate::model::config::Selection;
 
 /// How long agents must disagree about whether a target is up before a partial outage is announced.
 pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
@@ -90,15 +91,19 @@ impl PartialOutage {
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`
 /// can't reach it, the text is `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
-pub(in crate::manager::board) fn describe_partial_outage(rows: &Rows, target: TargetNo) -> String {
+pub(in crate::manager::board) fn describe_partial_outage(
+    rows: &Rows,
+    target: TargetNo,
+    audience: &Selection,
+) -> String {
     let failing = rows.agreeing(target, Condition::Down);
     if !failing.is_empty() {
         let cause = latest_result(&failing).map_or("", |last| &last.text);
-        return with_cause(&format!("not from {}", agent_names(&failing)), cause);
+        return with_cause(&format!("not from {}", agent_names(&failing, audience)), cause);
     }
     format!(
         "with a different certificate from {}",
-        agent_names(&rows_with_other_certificate(rows, target))
+        agent_names(&rows_with_other_certificate(rows, target), audience)
     )
 }
 
@@ -137,7 +142,7 @@ fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
     row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }
 
-fn agent_names(rows: &[&LiveRow]) -> String {
-    let names: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
+fn agent_names(rows: &[&LiveRow], audience: &Selection) -> String {
+    let names = audience.list_agents(rows.iter().map(|row| &row.agent));
     format_list(&names, MAX_LISTED_NAMES)
 }

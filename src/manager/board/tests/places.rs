@@ -44,6 +44,14 @@ fn a_target_that_a_place_cannot_reach_for_ten_minutes_is_partly_up() {
     assert_eq!(look.fact(&places), Some(Condition::Partly.since(at(5 * MINUTE))));
     assert_eq!(look.fact(&Subject::Target(name("web"))).unwrap().condition, Condition::Fine);
 
+    // An audience that may not see the agent isn't told its name.
+    let change = Change::new(places, Condition::Fine.since(at(0)), Condition::Partly.since(now));
+    let event = look.event_for(change, &Selection::of_group(&name("shop")));
+    assert_eq!(
+        (&*event.text, event.agents.len()),
+        ("web up, but not from others: connect: timed out", 0)
+    );
+
     // A restart repeats nothing.
     let mut again = three();
     again.board = Board::from_saved(play.board.saved_announcements());

@@ -21,9 +21,10 @@ use crate::manager::silences::select_past;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch, name};
 use crate::model::alert::{AlertRule, Notification};
 use crate::model::config::{
-    Entry, FleetAgent, FleetGroup, FleetTarget, agent_config_json, settings,
+    Capabilities, Entry, FleetAgent, FleetGroup, FleetTarget, agent_config_json, settings,
 };
 use crate::model::influx::ExportRule;
+use crate::model::line::{Hop, LineAddresses, LineEvidence, Trace};
 use crate::model::maintenance::{Maintenance, Span};
 use crate::model::{Failure, FailureKind, Id};
 use crate::net::delivery::{Attempt, deliver};
@@ -37,6 +38,8 @@ const INTERNAL: &str = "backstage";
 const SECRET: &str = "hushhush";
 /// The start of the addresses of targets that are named after their address. Nothing connects to them.
 const NUMBERED: &str = "203.0.113.";
+/// The start of the addresses of the agents' lines.
+const LINE: &str = "198.51.100.";
 const SCRIPT: &str = r#"{"preset":"http","user":"probe","password":"hushhush-1","path":"/?key=hushhush-2",
     "headers":{"X-Api-Key":"hushhush-3"},"request_body":"{\"pin\":\"hushhush-4\"}","json":{"said":"ok"}}"#;
 
@@ -215,6 +218,30 @@ fn token_of(holder: &str) -> String {
 /// Returns the name of a customer's agent or, for any other index, of the one that they share.
 fn agent_of(customer: usize) -> String {
     format!("{}-{INTERNAL}", CUSTOMERS.get(customer).unwrap_or(&"hub"))
+}
+
+/// Returns the records in which agent number `index` describes its line.
+fn line_evidence(index: usize, fault: u64) -> Vec<Body> {
+    let address = format!("{LINE}{index}").parse().unwrap();
+    let evidence = match fault {
+        0 => LineEvidence::Addresses(LineAddresses {
+            provider: Some(address),
+            public: Some(address),
+            lan: Some(address),
+        }),
+        3 => LineEvidence::Trace(Trace {
+            target: None,
+            destination: address,
+            hops: vec![Hop { hop: 2, address }],
+        }),
+        _ => return Vec::new(),
+    };
+    vec![Body::Line {
+        boot: "1".to_string(),
+        up_ms: clock::mono().0 / 1_000,
+        path: Default::default(),
+        evidence,
+    }]
 }
 
 impl<'w> World<'w> {
@@ -411,13 +438,18 @@ impl<'w> World<'w> {
                     (link.connected, link.last_error) =
                         (false, format!("agent {} has the same id", agent_of((index + 1) % 3)))
                 }
+                6 => {
+                    let (_, limitations) =
+                        Capabilities::of_older_agent(false).adapt(&targets.clone().into());
+                    link.limitations = Some(limitations.into());
+                }
                 _ => {}
             }
             self.core.board().set_link(&agent.name, link, now);
 
             let probing: BTreeSet<_> =
                 targets.into_iter().map(|target| (target.name, target.address)).collect();
-            let mut bodies = Vec::new();
+            let mut bodies = line_evidence(index, agent.fault);
             for (target, address) in agent.probing.difference(&probing).cloned() {
                 bodies.push(Body::Ended { target, address });
             }
@@ -487,6 +519,7 @@ impl<'w> World<'w> {
         let access = Access::of_test_with_login(self.core.data().join("operator"));
         let web = Arc::new(Web::new(&self.core, Trends::of(&self.core), access.into()));
         let [first, second] = self.names.clone();
+        let agents = [0, 1, 2].map(agent_of);
         let current = self.devices.iter().map(|device| device.name.clone()).collect();
         for (holder, known) in [
             ("operator", &current),
@@ -498,7 +531,7 @@ impl<'w> World<'w> {
             for (route, _) in ROUTES {
                 let mut paths = Vec::new();
                 if let Some(prefix) = route.strip_suffix('*') {
-                    for name in known {
+                    for name in known.iter().chain(&agents) {
                         paths.extend(
                             ["", ".svg"]
                                 .map(|suffix| (format!("{prefix}{name}{suffix}"), name.as_str())),
@@ -567,7 +600,7 @@ fn forbidden_markers(holder: &str, channel: &str) -> Vec<&'static str> {
         _ => CUSTOMERS.into_iter().filter(|customer| *customer != holder).collect(),
     };
     if channel == "web" && holder != "operator" {
-        markers.push(INTERNAL);
+        markers.extend([INTERNAL, LINE]);
     }
     if channel != "agent" {
         markers.push(SECRET);
