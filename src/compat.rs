@@ -629,3 +629,19 @@ pub(crate) mod in_sys_files {
         StateFile::new(path.into(), "JSON").save_with_spare(value)
     }
 }
+
+impl crate::model::config::Selection {
+    /// Replaces the names of targets and agents outside this selection with "others". `is_target`
+    /// returns whether a name is that of a target in the fleet.
+    #[doc(hidden)]
+    pub fn redact(&self, text: &str, is_target: impl Fn(&crate::model::Name) -> bool) -> String {
+        let redacted = crate::base::text::replace_words(text, |word| {
+            let name = word.parse().ok()?;
+            let is_hidden =
+                !self.has_target(&name) && (is_target(&name) || self.excludes_agent(&name));
+            is_hidden.then_some("others")
+        });
+        // Each pass halves a run of replaced names.
+        redacted.replace("others, others", "others").replace("others, others", "others")
+    }
+}

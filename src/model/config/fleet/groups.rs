@@ -10,7 +10,7 @@ use std::slice;
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
-use crate::base::text::replace_words;
+
 use crate::base::time_zone::Zone;
 use crate::model::Name;
 use crate::model::config::AGENTS_MAX;
@@ -168,20 +168,6 @@ impl Selection {
                 || (!is_for_everybody && any_matches(&window.targets, target.name_and_group()))
         });
         !is_about_others && !mentioned.iter().any(|name| self.excludes_agent(name))
-    }
-
-    /// Redacts `text` by replacing the names of targets and agents outside this selection with
-    /// "others". `is_target` returns whether a name is that of a target in the fleet.
-    pub fn redact(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
-        let redacted = replace_words(text, |word: &str| {
-            let name: Name = word.parse().ok()?;
-            let is_hidden = !self.has_target(&name)
-                && (is_target(&name) || self.excluded_agents.contains(&name));
-            is_hidden.then_some("others")
-        });
-        // Collapse a list of redacted names into a single "others". Each `replace` halves the
-        // length of the list, so two calls handle up to four names.
-        redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
 
