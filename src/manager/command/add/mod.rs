@@ -307,6 +307,8 @@ pub struct AddOutcome {
     /// The first new target that was written as `dns://HOST:PORT`, without a name to look up. Such
     /// a target sends no DNS query, and only checks that the TCP port is open.
     dns_port: Option<FleetTarget>,
+    /// A warning about the first new target whose URL has a variable that isn't expanded.
+    unexpanded: Option<String>,
 }
 
 impl AddOutcome {
@@ -335,6 +337,7 @@ impl AddOutcome {
         if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
             hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));
         }
+        hints.extend(self.unexpanded.clone());
         hints
     }
 }
@@ -416,6 +419,10 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 }
                 if target.kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
                     outcome.dns_port.get_or_insert_with(|| target.clone());
+                }
+                let preset = target.exchange.http_preset();
+                if let Some(warning) = preset.and_then(|preset| preset.literal_warnings().pop()) {
+                    outcome.unexpanded.get_or_insert(format!("{}: {warning}", target.name));
                 }
                 index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(target);

@@ -303,6 +303,7 @@ fn a_typed_host_without_a_port_is_pinged_and_the_user_is_told() {
         ("a=gw.lan b=fd00::1 c=h:7 d=h", "ping://gw.lan ping://[fd00::1] h:7 ping://h", PINGED),
         ("a=10.0.0.1 445", "10.0.0.1:445", ""),
         ("a=dns://h/x b=dns://h/x?type=MX", "dns://h/x dns://h/x?type=MX", ""),
+        ("a=http://h/?key=${KEY}", "h:80", "write ${env:NAME}"),
         ("a=dns://h:53", "h:53", "dns://h:53/example.org"),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
