@@ -1,5 +1,5 @@
 #!/bin/sh
-# Cuts a site's hoster, line and LAN in turn, and checks that real pings tell them apart
+# Cuts a site's hoster, line and LAN in turn, and checks that real pings tell them apart and measure the line
 # Needs: root namespaces iproute2 nftables iputils-ping busybox
 # For: src/probe/path src/agent/prober src/agent/link/reconnect.rs src/net/ping
 set -eu
@@ -63,6 +63,7 @@ causes() { manager report --json | grep -o '"cause":"\(line\|lan\)"' | cut -d'"'
 outages() { manager report --json | grep -o '"outages":[0-9]\+' | cut -d: -f2 | sort -u | xargs; }
 has_outages() { [ "$(outages)" = "$1" ]; }
 has_causes() { [ "$(causes)" = "$1" ]; }
+has_recorded() { cat "$dir/$site"/history/*/*.jsonl | grep -q "$1"; }
 # expect WHAT MEASURED WANTED
 expect() { check "$1" "${2:--}" "${3:--}" [ "$2" = "$3" ]; }
 
@@ -76,9 +77,12 @@ serve "$host"
 office=${pids##* }
 wait_for 10 "the targets to be up" all_are up
 wait_for 10 "the reference points" test -s "$dir/$site/local/route.json"
+wait_for 10 "the provider's address" has_recorded '"provider":"100.64.0.1"'
+wait_for 20 "the line's latency" has_recorded '"quality":{[^}]*"p50_us"'
 
 drop_servers
 wait_for 15 "the hoster's servers to be down" all_are down
+wait_for 20 "a trace that ends at the provider" has_recorded '"hop":2,"address":"100.64.0.1"}]'
 mend "$far"
 wait_for 15 "the targets to be up again" all_are up
 wait_for 5 "the outages to be reported" has_outages 1
@@ -94,6 +98,12 @@ for part in line lan; do
     wait_for 15 "the targets to be up again" all_are up
     expect "$part: outages of each target" "$(outages)" 1
 done
+
+say "path: the line loses 30 % of the replies"
+echo "table ip cut { chain c { type filter hook prerouting priority -300; iifname up0 numgen random mod 10 < 3 drop; }; }" |
+    ip netns exec "$router" nft -f -
+wait_for 90 "the line to be degraded" has_recorded '"degraded":'
+mend "$router"
 expect "iputils: agents that are guessing" "$(manager status | grep -c guessing || :)" 0
 kill "$office"
 
@@ -118,5 +128,6 @@ sleep 20
 drop_servers
 has_stored() { [ "$(cat "$dir"/branch/spool/*.jsonl | grep -c '"ok":false')" -ge 15 ]; }
 wait_for 30 "the agent to store the failures" has_stored
+wait_for 10 "the agent to say that it can't trace" grep -q "cannot trace paths" "$dir/branch.log"
 expect "refused: failures that were excused" "$(cat "$dir"/branch/spool/*.jsonl | grep -c '"network":false' || :)" 0
 summary

@@ -4,8 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::unresponsive::wall_at;
-use super::{PoolState, Prober, lock};
+use super::{PoolState, Prober, lock, wall_at};
 use crate::model::line::{LineEvidence, LineQuality, LineSettings, LineStatus, Trace};
 use crate::model::{Measurement, Mono, Sample, Target};
 use crate::net::listen;

@@ -22,7 +22,7 @@ use crate::base::error::Result;
 use crate::base::units::{AddressFilter, HostPort};
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
-use crate::model::{Mono, Name, Sample, Target};
+use crate::model::{Mono, Name, Sample, Target, Wall};
 use crate::net::listen;
 use crate::net::resolve::Resolver;
 use crate::probe::heartbeat::Inbox;
@@ -426,6 +426,11 @@ impl Prober {
             self.recorder.record_event(clock::wall(), &event);
         }
     }
+}
+
+/// Converts a past monotonic time to wall-clock time, using the clock's current setting.
+fn wall_at(at: Mono) -> Wall {
+    clock::wall().before(clock::mono().since(at))
 }
 
 #[cfg(test)]

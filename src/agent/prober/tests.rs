@@ -136,6 +136,24 @@ fn stale_addresses_are_noticed_between_probes() {
     assert!(lock(&prober.pool).unconfirmed.is_empty());
 }
 
+#[test]
+fn only_the_first_packet_of_a_probe_measures_the_line() {
+    use crate::probe::path::FirstPacket::{Answered, Lost};
+    let target = every("web", Duration::from_secs(10));
+    for (why, connect, tries, expected) in [
+        (None, Some(900), 1, Some(Answered(Some(900)))),
+        (None, Some(1_000_900), 1, Some(Lost)),
+        (None, Some(900), 2, Some(Lost)),
+        (Some(FailureKind::Timeout), None, 1, Some(Lost)),
+        (Some(FailureKind::Refused), None, 2, None),
+    ] {
+        let mut result = sample(&target.name, Duration::ZERO, why, Duration::ZERO);
+        result.phases.connect = connect;
+        result.tries = tries;
+        assert_eq!(line::first_packet(&target, &result), expected, "{result:?}");
+    }
+}
+
 /// A recorder that writes to this directory.
 fn recorder(dir: &Path) -> Arc<Recorder> {
     let options = spool::SpoolOptions {

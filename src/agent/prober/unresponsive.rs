@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::MutexGuard;
 
 use super::line::{first_packet, line_quality};
-use super::{PoolState, Prober, Recorder, lock};
+use super::{PoolState, Prober, Recorder, lock, wall_at};
 use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
 
@@ -283,11 +283,6 @@ fn path_state(findings: Findings) -> PathState {
 
 fn path_fault(fault: Fault) -> PathFault {
     PathFault { since: wall_at(fault.since), evidence: fault.evidence }
-}
-
-/// Converts a past monotonic time to wall-clock time, using the clock's current setting.
-pub(super) fn wall_at(at: Mono) -> Wall {
-    clock::wall().before(clock::mono().since(at))
 }
 
 /// Tells the probe scheduler whether a probe's connection was accepted. If the scheduler concludes

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::decision::WIDESPREAD_MIN;
-use super::peers::{CONTACT_TIMEOUT, Peers, WITNESSES_MAX, network_of};
+use super::peers::{CONTACT_TIMEOUT, Distinct, Peers, Standing, WITNESSES_MAX, network_of};
 use crate::model::Mono;
 
 /// The ports on which a portal may answer in place of the host.
@@ -24,19 +24,6 @@ const ECHO_PATIENCE: Duration = Duration::from_secs(6);
 
 pub(crate) fn is_web_port(port: u16) -> bool {
     WEB_PORTS.contains(&port)
-}
-
-/// Whether a public target that has worked still does.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Standing {
-    /// The address at which the target last worked. A portal's name server may give out its own.
-    pub ip: IpAddr,
-    pub port: u16,
-    /// When the latest probe started.
-    pub probed_at: Mono,
-    /// When the first of the consecutive probes started that were unanswered or rejected.
-    pub stopped_at: Option<Mono>,
-    pub failures: u32,
 }
 
 /// When the requests were sent that got the latest responses of each kind from public addresses.
@@ -163,7 +150,7 @@ fn awaited_targets(
 }
 
 fn is_widespread(networks: impl Iterator<Item = IpAddr>) -> bool {
-    let mut distinct = super::peers::Distinct::default();
+    let mut distinct = Distinct::default();
     networks.for_each(|network| distinct.insert(network));
     distinct.0.len() >= WIDESPREAD_MIN
 }

@@ -7,7 +7,6 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::blockade::Standing;
 use super::decision::{Tally, WIDESPREAD_MIN};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
@@ -66,6 +65,19 @@ pub(super) struct TargetPeer {
     pub counted: u32,
     /// `None` unless the target has worked at a public address.
     pub standing: Option<Standing>,
+}
+
+/// Whether a public target that has worked still does.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Standing {
+    /// The address at which the target last worked. A portal's name server may give out its own.
+    pub ip: IpAddr,
+    pub port: u16,
+    /// When the latest probe started.
+    pub probed_at: Mono,
+    /// When the first of the consecutive probes started that were unanswered or rejected.
+    pub stopped_at: Option<Mono>,
+    pub failures: u32,
 }
 
 #[derive(Debug)]
