@@ -6,6 +6,7 @@
 //! backlog has been delivered.
 
 use std::collections::VecDeque;
+use std::net::IpAddr;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -80,9 +81,8 @@ pub struct LiveRow {
     pub last: Option<RowResult>,
     /// The certificate that the target last presented, if it uses TLS.
     pub certificate: Option<Certificate>,
-    /// The scope (such as private or public) of the address that the target's host name last
-    /// resolved to.
-    resolved_scope: Option<AddressScope>,
+    /// The address that the target's host name last resolved to.
+    pub resolved: Option<IpAddr>,
     /// A caveat that the agent reported about this target's successful results, such as a redirect
     /// that was not followed. The text is untrusted.
     pub note: Option<Box<str>>,
@@ -194,7 +194,7 @@ impl LiveRow {
     /// reported a newer result.
     pub fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
-            self.resolved_scope = Some(AddressScope::classify(addr.ip(), |_| false));
+            self.resolved = Some(addr.ip());
         }
         if let Some(tls) = sample.tls.as_ref().filter(|tls| tls.certificate != self.certificate) {
             self.certificate.clone_from(&tls.certificate);
@@ -306,10 +306,8 @@ impl LiveRow {
     /// Returns the scope (such as private or public) of the target's address, or `None` if its host
     /// name has not been resolved yet.
     pub fn scope(&self) -> Option<AddressScope> {
-        match self.target.address.literal() {
-            Some(addr) => Some(AddressScope::classify(addr.ip(), |_| false)),
-            None => self.resolved_scope,
-        }
+        let address = self.target.address.literal().map(|addr| addr.ip()).or(self.resolved)?;
+        Some(AddressScope::classify(address, |_| false))
     }
 
     /// Returns whether the latest probe succeeded.

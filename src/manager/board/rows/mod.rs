@@ -208,6 +208,7 @@ impl Rows {
             row.is_dirty = false;
             if let Some(timeline) = row.take_changed_timeline(now) {
                 self.timelines.set_row(&self.layout, row_no, timeline);
+                self.timelines.set_resolved(row_no, row.resolved);
             }
             if let Some(at) = row.arm_stale_timer(now) {
                 self.stale_timers.insert((at, row_no));
