@@ -1,17 +1,26 @@
 //! `tcpmon-manager report`: the availability and latency of each target over a period.
 
 use std::io::{self, Write};
+use std::path::Path;
 
+use crate::base::json::{self, Field};
 use crate::base::time_zone::Zone;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
+use crate::manager::command::control_client::send_request;
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::history::report::{Format, ReportRequest, build};
+use crate::manager::history::report::{Format, Report, ReportRequest, build};
+use crate::manager::runtime::Core;
 use crate::manager::silences::{resolve_patterns, select_past};
 use crate::manager::store::invitations;
-use crate::model::config::PATTERNS_MAX;
+use crate::model::Name;
+use crate::model::config::{PATTERNS_MAX, Selection};
+use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
+
+/// The control request for the quality of each line since its last record.
+pub(super) const UNFINISHED_MINUTES: &str = "unfinished minutes";
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager report",
@@ -62,7 +71,10 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let patterns = resolve_patterns(args.positionals(), &fleet)?;
     let request = ReportRequest { unobserved, ..period.for_customer(&fleet, &patterns) };
 
-    let report = build(&data, &fleet.into(), request, &selection)?;
+    let mut report = build(&data, &fleet.into(), request, &selection)?;
+    if needs_unfinished_minutes(&report) {
+        add_unfinished_minutes(&mut report, &fetch_unfinished_minutes(&data), &selection);
+    }
     if !data.is_dir() {
         let data = data.display();
         let _ =
@@ -73,6 +85,47 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
     }
     Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })
+}
+
+/// Handles [`UNFINISHED_MINUTES`] in the running manager.
+pub(super) fn handle_unfinished_minutes(core: &Core) -> String {
+    let (agents, _) = core.board().agents_and_events(core.now());
+    let mut minutes: Vec<(Name, LineQuality)> = Vec::new();
+    for agent in agents.into_iter().filter(|agent| agent.is_connected()) {
+        let quality = agent.link.and_then(|link| link.line?.quality);
+        minutes.extend(quality.map(|quality| (agent.name, quality)));
+    }
+    minutes.json()
+}
+
+/// Returns whether the report extends to the present, and has a site whose line can be measured.
+fn needs_unfinished_minutes(report: &Report) -> bool {
+    let mut addresses = report.sites.iter().filter_map(|site| site.addresses.last());
+    let has_line = addresses.any(|(_, known)| known.provider.or(known.public).is_some());
+    let mut qualities = report.sites.iter().filter_map(|site| site.quality);
+    report.until >= report.request.now
+        && (has_line || qualities.any(|quality| quality.loss().hundredths().is_some()))
+}
+
+/// Asks the running manager for the measurements that its agents have not recorded yet. A report is
+/// valid without them, so any failure yields none.
+fn fetch_unfinished_minutes(data: &Path) -> Vec<(Name, LineQuality)> {
+    let response = send_request(data, &[UNFINISHED_MINUTES]).ok().flatten().unwrap_or_default();
+    let value = json::parse(response.as_bytes()).ok();
+    value.and_then(|value| Vec::read(&value).ok()).unwrap_or_default()
+}
+
+/// Adds `minutes` to the lines of the sites that still belong to `selection`.
+fn add_unfinished_minutes(
+    report: &mut Report,
+    minutes: &[(Name, LineQuality)],
+    selection: &Selection,
+) {
+    for site in report.sites.iter_mut().filter(|site| selection.has_agent(&site.name)) {
+        if let Some((_, minute)) = minutes.iter().find(|(agent, _)| *agent == site.name) {
+            site.quality.get_or_insert_default().add(minute);
+        }
+    }
 }
 
 fn requested_format(args: &Args) -> Result<Format, String> {
@@ -103,4 +156,30 @@ fn requested_period(args: &Args, zone: &Zone) -> Result<ReportRequest, EarlyExit
         return Err(EarlyExit::Usage("--month can't be combined with --since or --until".into()));
     }
     Ok(month)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::history::report::run;
+    use crate::model::Wall;
+    use crate::model::config::{Fleet, KeyRule, parse_fleet};
+
+    #[test]
+    fn a_report_includes_the_unfinished_minute_of_its_own_sites_only() {
+        let text = r#"{"agents":[{"name":"a","dials_in":true},{"name":"b","dials_in":true}],
+            "groups":[{"name":"home","agents":["a"]},{"name":"shop","agents":["b"]}]}"#;
+        let fleet: Fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let home = fleet.select(&["group:home".parse().unwrap()]);
+        let data = tempfile::tempdir().unwrap();
+        let mut report = run(data.path(), &fleet.into(), Wall(0), Wall(60_000)).unwrap();
+        assert!(!needs_unfinished_minutes(&report));
+
+        let minute = LineQuality { ms: 30_000, sent: 10, lost: 2, ..LineQuality::default() };
+        let minutes = ["a", "b"].map(|name| (name.parse().unwrap(), minute));
+        add_unfinished_minutes(&mut report, &minutes, &home);
+        let losses = minutes.map(|(name, _)| report.loss_at(&name).hundredths());
+        assert_eq!(losses, [Some(2_000), None]);
+        assert!(needs_unfinished_minutes(&report));
+    }
 }
