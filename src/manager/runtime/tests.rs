@@ -171,7 +171,8 @@ fn a_manager_started_in_1970_uses_its_last_saved_time() {
     assert_eq!(played.core.now(), clock::wall());
     played.run(3_700, 0);
     let said: Vec<_> = played.said.iter().map(|(at, text)| (*at, text.as_str())).collect();
-    let [(1_000, unset), (1_030, set), (1_060, "agent a away")] = said[..] else {
+    // The step of the clock looks like the end of a sleep, after which agents have another minute.
+    let [(1_000, unset), (1_030, set), (1_090, "agent a away")] = said[..] else {
         panic!("{said:?}");
     };
     assert!(unset.ends_with("behind, and is ignored for now"));

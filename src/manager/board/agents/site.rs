@@ -151,7 +151,7 @@ impl Sites {
                 && site.lost_at.is_none()
                 && agent.uplink_down.is_none(),
             recorded_until: site.records.recorded_until(),
-            degraded_since: line.since.filter(|_| line.state == LineState::Degraded),
+            is_degraded: line.state == LineState::Degraded,
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
             is_muted: agent.muted.is_some(),
             outage_after: agent.outage_after,

@@ -33,8 +33,8 @@ pub(super) struct SiteNow<'a> {
     pub is_current: bool,
     /// The time of the agent's latest record.
     pub recorded_until: Wall,
-    /// When the line degraded, according to the agent's latest keepalive.
-    pub degraded_since: Option<Wall>,
+    /// Whether the line is degraded, according to the agent's latest keepalive.
+    pub is_degraded: bool,
     /// Whether the site is known to be on its main line, or has no other.
     pub is_on_main_line: bool,
     pub is_muted: bool,
@@ -161,13 +161,12 @@ impl SiteAlerts {
             }
         }
 
-        let line = match site.degraded_since {
-            Some(since) if degraded.last().is_none_or(|span| span.until < ONGOING) => {
-                Condition::Slow.since(since)
-            }
-            _ => latest_condition(degraded, Condition::Slow, now),
-        };
-        changes.extend(self.line.update(Subject::Line(site.name.clone()), Some(line)));
+        // Only a record starts a degraded period, because it brings the figures. The keepalive keeps
+        // one going while there are no records, as after a long outage.
+        let line = latest_condition(degraded, Condition::Slow, now);
+        let is_bridged = line.is_fine() && site.is_degraded && self.line.is(Condition::Slow);
+        let line = (!is_bridged).then_some(line);
+        changes.extend(self.line.update(Subject::Line(site.name.clone()), line));
         let backup = latest_condition(backup, Condition::Partly, now);
         let backup = (site.is_on_main_line || !backup.is_fine()).then_some(backup);
         changes.extend(self.backup.update(Subject::Backup(site.name.clone()), backup));
