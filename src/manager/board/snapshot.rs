@@ -98,8 +98,8 @@ pub struct AgentStatus {
     /// Whether the agent counts as lost: either its uplink is down, or it has been disconnected for
     /// at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
-    /// The packet loss of the agent's line. Older agents don't measure that, so for them it is the
-    /// fraction of their recent connections that needed a retransmission.
+    /// The packet loss of the agent's line. If that is not measured, it is the fraction of the
+    /// agent's recent connections that needed a retransmission.
     pub(crate) loss: Ratio,
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.
@@ -269,7 +269,6 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         let agent = &board.agents[index];
         let line = board.agents.line(index, now);
         let link = agent.link.as_ref();
-        let measures_line = link.is_some_and(|link| link.line.is_some());
         let path = link.filter(|link| link.connected).and_then(|link| link.path);
         let is_away = link
             .is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME);
@@ -279,7 +278,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
             is_lost: agent.uplink_down.is_some() || is_away,
-            loss: if measures_line { line.quality.loss() } else { loss },
+            loss: if line.quality.loss().1 > 0 { line.quality.loss() } else { loss },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
             is_guessing: path.is_some_and(|path| path.guessing) && needs_anchors(board, index),
             line,

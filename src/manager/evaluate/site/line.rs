@@ -256,12 +256,17 @@ impl PeriodLoss {
 
     fn add(&mut self, quality: &LineQuality, at: Wall) {
         let mut summary = QualitySummary::default();
-        summary.add(quality);
+        summary.add(&part_after(quality, at, self.from));
         let Ratio(lost_ms, measured_ms) = summary.confirmed;
         self.lost_ms += lost_ms;
         self.measured_ms += measured_ms;
         self.until = self.until.max(at);
     }
+}
+
+/// Shortens a measurement that ended at `at` to the time after `from`, which reduces its weight.
+fn part_after(quality: &LineQuality, at: Wall, from: Wall) -> LineQuality {
+    LineQuality { ms: quality.ms.min(millis(at.since(from))), ..*quality }
 }
 
 /// What an agent's records show about its line, apart from outages.
@@ -376,9 +381,11 @@ impl LineRecords {
     fn current_quality(&self, unfinished: Option<LineQuality>, now: Wall) -> QualitySummary {
         let degraded_since = self.degraded_since().or(unfinished.and_then(|last| last.degraded));
         let from = now.before(RECENT).max(degraded_since.unwrap_or_default());
-        let recorded = self.recent.iter().filter(|(at, _)| *at > from);
         let mut summary = QualitySummary::default();
-        for quality in recorded.map(|(_, quality)| quality).chain(&unfinished) {
+        for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
+            summary.add(&part_after(quality, *at, from));
+        }
+        if let Some(quality) = &unfinished {
             summary.add(quality);
         }
         summary
@@ -527,6 +534,17 @@ mod tests {
             records.apply(&LineEvidence::Quality(quality), minute(number), 0);
         }
         assert_eq!(records.losses[0].loss().hundredths(), Some(2_000));
+    }
+
+    #[test]
+    fn a_good_minute_that_ends_just_after_the_loss_began_hardly_counts() {
+        let mut records = LineRecords::default();
+        let degraded = Some(minute(1).offset_by(-600));
+        records.apply(&LineEvidence::Quality(quality(10, 0)), minute(1), 0);
+        let lossy = LineQuality { degraded, ..quality(10, 3) };
+        records.apply(&LineEvidence::Quality(lossy), minute(2), 0);
+        assert_eq!(records.losses[0].loss().hundredths(), Some(2_970));
+        assert_eq!(records.current_quality(None, minute(2)).loss().hundredths(), Some(2_970));
     }
 
     #[test]
