@@ -286,6 +286,26 @@ pub(crate) mod in_agent_options {
     pub use crate::agent::options::parse_flush_delay as flush_within;
 }
 
+pub(crate) mod in_base_text {
+    /// Replaces each word for which `replacement` returns `Some`.
+    ///
+    /// Words may contain `.`, `_` and `-`, so that a host or target name counts as one word.
+    pub fn replace_words<'r>(text: &str, replacement: impl Fn(&str) -> Option<&'r str>) -> String {
+        let mut out = String::new();
+        for piece in text.split_inclusive(is_word_separator) {
+            let (word, separator) =
+                piece.split_at(piece.rfind(is_word_separator).unwrap_or(piece.len()));
+            out += replacement(word).unwrap_or(word);
+            out += separator;
+        }
+        out
+    }
+
+    fn is_word_separator(char: char) -> bool {
+        !char.is_ascii_alphanumeric() && !matches!(char, '.' | '_' | '-')
+    }
+}
+
 pub(crate) mod in_manager {
     pub use crate::manager::silences as muted;
 
@@ -635,7 +655,7 @@ impl crate::model::config::Selection {
     /// returns whether a name is that of a target in the fleet.
     #[doc(hidden)]
     pub fn redact(&self, text: &str, is_target: impl Fn(&crate::model::Name) -> bool) -> String {
-        let redacted = crate::base::text::replace_words(text, |word| {
+        let redacted = in_base_text::replace_words(text, |word| {
             let name = word.parse().ok()?;
             let is_hidden =
                 !self.has_target(&name) && (is_target(&name) || self.excludes_agent(&name));

@@ -12,6 +12,10 @@ pub mod table;
 
 use std::borrow::{Borrow, Cow};
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_base_text::*;
+
 /// Maximum length in bytes of a word for which [`closest_match`] suggests a correction.
 const HINT_LEN_MAX: usize = 40;
 
@@ -119,24 +123,6 @@ fn edit_distance(a: &str, b: &str) -> usize {
 /// Truncates `text` to at most `max` bytes, at a character boundary.
 pub fn truncate(text: &str, max: usize) -> &str {
     (0..=max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
-}
-
-/// Replaces each word for which `replacement` returns `Some`.
-///
-/// Words may contain `.`, `_` and `-`, so that a host or target name counts as one word.
-pub fn replace_words<'r>(text: &str, replacement: impl Fn(&str) -> Option<&'r str>) -> String {
-    let mut out = String::new();
-    for piece in text.split_inclusive(is_word_separator) {
-        let (word, separator) =
-            piece.split_at(piece.rfind(is_word_separator).unwrap_or(piece.len()));
-        out += replacement(word).unwrap_or(word);
-        out += separator;
-    }
-    out
-}
-
-fn is_word_separator(char: char) -> bool {
-    !char.is_ascii_alphanumeric() && !matches!(char, '.' | '_' | '-')
 }
 
 /// Lists up to `max` names and counts the rest: `a, b and 3 more`.
