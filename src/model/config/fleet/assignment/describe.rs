@@ -200,7 +200,7 @@ impl Placement {
             _ if self.stage == Stage::Pinned => {
                 return Some("an earlier release pinned its address".to_string());
             }
-            Some(AddressScope::Own) if self.is_held() => "its loopback address",
+            Some(AddressScope::Own) if !self.private_for.is_empty() => "its loopback address",
             Some(AddressScope::Private) => "its private address",
             None if !self.private_for.is_empty() => "its name has a private address, which",
             _ => return None,

@@ -210,11 +210,11 @@ impl Placement {
     }
 
     fn learn(&mut self, target: &FleetTarget, witnesses: &[Witness<'_>]) {
-        if self.stage == Stage::Pinned {
-            return;
-        }
-        if written_scope(target).is_none() {
-            self.learn_resolution(witnesses);
+        match written_scope(target) {
+            _ if self.stage == Stage::Pinned => return,
+            Some(AddressScope::Own) => return self.learn_loopback(witnesses),
+            Some(_) => {}
+            None => self.learn_resolution(witnesses),
         }
         let inside: Vec<&Witness<'_>> =
             witnesses.iter().filter(|witness| self.is_private_for(target, witness.name)).collect();
@@ -222,8 +222,6 @@ impl Placement {
             return;
         }
 
-        // Every host has its own loopback address, so no other place can claim the manager's.
-        let is_loopback = written_scope(target) == Some(AddressScope::Own);
         let answered = inside.iter().filter(|witness| witness.answer_location().is_some());
         match answered.min_by_key(|witness| witness.rank()) {
             Some(first) if first.rank() == 0 && self.stage != Stage::Home => {
@@ -232,7 +230,7 @@ impl Placement {
                 self.stage = Stage::Home;
                 self.holders.push(first.name.clone());
             }
-            _ if self.is_held() || is_loopback => {}
+            _ if self.is_held() => {}
             Some(first) => {
                 let is_pending = |other: &Witness<'_>| {
                     other.seen.is_probing && other.seen.outcome == Outcome::Untried
@@ -245,8 +243,29 @@ impl Placement {
             None => self.advance_search(&inside),
         }
         if self.is_held() {
-            self.follow_agents(witnesses, &inside, is_loopback);
+            self.follow_agents(witnesses, &inside);
         }
+    }
+
+    /// Keeps a loopback address from the agents at other places, once it has answered at home.
+    /// Every host has its own, so there is no search, and other places are no rivals.
+    fn learn_loopback(&mut self, witnesses: &[Witness<'_>]) {
+        if witnesses.iter().any(|witness| witness.answer_location() == Some(Location::Home)) {
+            self.stage = Stage::Home;
+        }
+        if self.stage != Stage::Home {
+            return;
+        }
+        for Witness { name, seen, .. } in witnesses {
+            let (add_to, remove_from) = match seen.location {
+                Some(Location::Home) => (&mut self.holders, &mut self.private_for),
+                Some(_) => (&mut self.private_for, &mut self.holders),
+                None => continue,
+            };
+            add_name(add_to, name);
+            remove_from.retain(|other| other != *name);
+        }
+        self.restart_without_holders();
     }
 
     /// Records for which agents a host name is private.
@@ -296,7 +315,7 @@ impl Placement {
 
     /// Adds the agents that are at the holders' place, drops holders that have moved away from it,
     /// and records answers from other places.
-    fn follow_agents(&mut self, all: &[Witness<'_>], inside: &[&Witness<'_>], is_loopback: bool) {
+    fn follow_agents(&mut self, all: &[Witness<'_>], inside: &[&Witness<'_>]) {
         let first = all.iter().find(|witness| self.holders.first() == Some(witness.name));
         let place = match self.stage {
             Stage::Home => Some(Location::Home),
@@ -315,7 +334,7 @@ impl Placement {
                 add_name(&mut self.holders, witness.name);
                 self.rivals.retain(|name| name != witness.name);
             } else if !self.holders.contains(witness.name) {
-                if witness.answer_location().is_some() && !is_loopback {
+                if witness.answer_location().is_some() {
                     add_name(&mut self.rivals, witness.name);
                 }
             } else if answers_here && witness.seen.location.is_some() {

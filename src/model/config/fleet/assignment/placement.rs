@@ -40,8 +40,9 @@ pub(crate) struct Placement {
     pub(super) holders: Vec<Name>,
     /// The agents at other places that have had an answer too.
     pub(super) rivals: Vec<Name>,
-    /// For a host name, the agents that resolve it to a private address or not at all. All other
-    /// agents probe it like any public address.
+    /// For a host name, the agents that resolve it to a private address or not at all. For a
+    /// loopback address that the manager's LAN holds, the agents at other places. All other agents
+    /// probe it like any public address.
     pub(super) private_for: Vec<Name>,
     /// For such a name, the agents that have resolved it to a public address. If they fail to
     /// resolve it later, that is an outage.
@@ -77,8 +78,9 @@ impl Placement {
     pub(super) fn is_private_for(&self, target: &FleetTarget, agent: &Name) -> bool {
         match written_scope(target) {
             _ if self.stage == Stage::Pinned => true,
-            Some(scope) => scope != AddressScope::Public,
-            None => self.private_for.contains(agent),
+            Some(AddressScope::Private) => true,
+            Some(AddressScope::Public) => false,
+            Some(AddressScope::Own) | None => self.private_for.contains(agent),
         }
     }
 
@@ -91,8 +93,7 @@ impl Placement {
         if self.is_held() {
             return self.holders.contains(agent);
         }
-        // A loopback address is not searched for, and a name is known to be private only for agents
-        // that are already probing it.
+        // A name is known to be private only for agents that are already probing it.
         let is_staged = written_scope(target) == Some(AddressScope::Private);
         !(is_staged && must_wait && self.stage == Stage::Ungrouped)
     }
@@ -100,8 +101,8 @@ impl Placement {
     /// Returns whether `agents` are still searching for the target.
     pub(super) fn is_trial(&self, target: &FleetTarget, agents: &[Name]) -> bool {
         matches!(self.stage, Stage::Ungrouped | Stage::Everyone)
+            && !agents.is_empty()
             && self.kept.is_empty()
-            && written_scope(target) != Some(AddressScope::Own)
             && agents.iter().all(|agent| self.is_private_for(target, agent))
     }
 }

@@ -224,6 +224,8 @@ fn a_name_is_private_only_for_the_agents_that_resolve_it_so() {
 fn a_loopback_address_is_restricted_only_if_it_answers_at_the_manager() {
     assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("+++++"), "attic local");
     assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("x+++x"), ALL);
+    // An agent that has never connected may be on the manager's host.
+    assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("-+-++"), "attic porch local");
 }
 
 #[test]
