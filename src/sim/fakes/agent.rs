@@ -34,6 +34,8 @@ pub struct SimAgent {
     pings: Vec<(Mono, HopPing, HopReply)>,
     /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
+    /// Whether a successful result has a connect time, from which the line is measured.
+    pub times_connects: bool,
 }
 
 /// A probe's duration and, if it fails, the reason.
@@ -54,6 +56,7 @@ impl SimAgent {
             unrecorded: Vec::new(),
             pings: Vec::new(),
             is_exhausted: false,
+            times_connects: false,
         })
     }
 
@@ -154,6 +157,9 @@ impl SimAgent {
             let (takes, why) = probe(&job.target);
             let late = job.started.since(job.due);
             let mut sample = sample(&job.target.name, takes, why, late);
+            if self.times_connects && sample.ok() {
+                sample.phases.connect = Some(sample.us);
+            }
             if job.target.address.literal().is_none() && !sample.is_unknown() {
                 sample.addr = Some(Box::new(resolve(&job.target)));
             }

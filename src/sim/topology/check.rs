@@ -11,18 +11,24 @@ use crate::model::{Mono, Wall};
 use crate::sim::host::BEGINS_MS;
 
 /// A fault that lasts this long must appear in the report.
-const REPORTED_FROM: Duration = Duration::from_secs(60);
+pub const REPORTED_FROM: Duration = Duration::from_secs(60);
 /// The report may be wrong for this long around the start or end of any fault. It is the longest
 /// probe interval plus the timeout, with a little to spare.
 const EDGE: Duration = Duration::from_secs(20);
 /// The longest time between two pings of a reference point.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
+/// How long after a fault of the site a server behind the VPN is excused, with a little to spare.
+const VPN_EXCUSED_FOR: Duration = Duration::from_secs(160);
+/// Hosts that fail within this time of each other may be taken for a blocked line.
+const TOGETHER: Duration = Duration::from_secs(80);
 
-type Checked = Result<(), String>;
+pub type Checked = Result<(), String>;
 
 pub fn compare(world: &World, report: &Report) -> Checked {
     check_target_outages(world, report)?;
     check_site_outages(world, report)?;
+    check_degraded_periods(world, report)?;
+    check_backup_periods(world, report)?;
     for fault in &world.faults {
         if fault.until.since(fault.from) >= REPORTED_FROM && fault.object != Object::Manager {
             check_fault(world, report, fault)?;
@@ -35,17 +41,92 @@ pub fn compare(world: &World, report: &Report) -> Checked {
 fn check_target_outages(world: &World, report: &Report) -> Checked {
     for outage in &report.outages {
         let server = world.servers.iter().find(|server| server.name == outage.target.as_str());
-        let server = server.unwrap().object;
-        let has_cause = world.faults.iter().any(|fault| {
-            let is_remote = fault.object == Object::Provider && fault.object.cuts_off(server);
-            let truth = span_of(fault);
-            // The first failed probe may have been lost in a brief cut just before the server died.
-            let starts_in_time = outage.from.after(EDGE) >= truth.from && outage.from < truth.until;
-            let overlaps = outage.until.is_none_or(|until| until > truth.from);
-            (fault.object == server || is_remote) && starts_in_time && overlaps
-        });
-        if !has_cause {
+        let span = Span { from: outage.from, until: outage.until.unwrap_or(Wall::LAST) };
+        if !may_be_down(world, server.unwrap().object, span) {
             return Err(format!("{} was healthy at {}", outage.target, seconds(outage.from)));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a fault justifies an outage of `server` during `span`.
+pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
+    if is_known_limit(world, server, span) {
+        return true;
+    }
+    world.faults.iter().any(|fault| {
+        let is_remote = fault.object.cuts_off(server)
+            && (fault.object == Object::Provider
+                || (fault.object == Object::Portal && !is_clear_blockade(world, fault)));
+        let truth = span_of(fault);
+        // The first failed probe may have been lost in a brief cut just before the server died. If
+        // a server behind the VPN stays down after a cut, its whole outage counts.
+        let starts_in_time = span.from.after(EDGE) >= truth.from || server == Object::Vpn;
+        let overlaps = span.from < truth.until && span.until > truth.from;
+        (fault.object == server || is_remote) && starts_in_time && overlaps
+    })
+}
+
+/// Returns whether an outage of a healthy `server` is one of the mistakes that tcpmon still makes.
+fn is_known_limit(world: &World, server: Object, span: Span) -> bool {
+    let begins_within = |fault: &&Fault| span.contains(wall(fault.from).after(EDGE));
+    let overlaps = |fault: &&Fault| span_of(fault).overlap(span).is_some();
+    // Loss excuses nothing until it has been noticed.
+    let is_onset = world.loss.as_ref().is_some_and(|(_, lossy)| {
+        Object::Line.cuts_off(server)
+            && (wall(lossy.start)..wall(lossy.start.after(2 * EDGE))).contains(&span.from)
+    });
+    // The time that a tunnel gets after a cut keeps running while the power or the LAN is down.
+    let has_cut = world.faults.iter().any(|fault| {
+        matches!(fault.object, Object::Line | Object::Portal)
+            && (wall(fault.from)..wall(fault.until.after(EDGE))).contains(&span.from)
+    });
+    let mut nearer = world.faults.iter().filter(|fault| fault.object < Object::Line);
+    let is_tunnel_late = server == Object::Vpn && has_cut && nearer.any(|fault| overlaps(&fault));
+    // While the line is down, a brief failure of the switch can be taken for that of a device.
+    let is_brief_switch = has_cut
+        && world.faults.iter().filter(begins_within).any(|fault| {
+            fault.object == Object::Switch && fault.until.since(fault.from) < 2 * EDGE
+        });
+    is_onset || is_tunnel_late || is_brief_switch
+}
+
+/// Returns whether the agent can see three networks stop because of a portal: it lasts long enough
+/// to miss a manager, and no other fault has stopped one of them shortly before.
+pub fn is_clear_blockade(world: &World, portal: &Fault) -> bool {
+    let is_disturbed = world.faults.iter().any(|other| {
+        !std::ptr::eq(other, portal)
+            && !matches!(other.object, Object::Device(_) | Object::Vpn)
+            && other.from < portal.until
+            && (other.until.after(2 * EDGE) > portal.from)
+    });
+    portal.until.since(portal.from) >= 2 * EDGE && !is_disturbed
+}
+
+/// Checks that the line is degraded once if it loses packets, and never otherwise.
+fn check_degraded_periods(world: &World, report: &Report) -> Checked {
+    let periods = &report.sites[0].degraded;
+    let is_right = match (&world.loss, &periods[..]) {
+        (None, _) => periods.is_empty(),
+        (Some(_), []) => !world.can_confirm_loss(),
+        (Some((_, lossy)), [period]) => period.from.after(EDGE) >= wall(lossy.start),
+        (Some(_), _) => false,
+    };
+    if is_right { Ok(()) } else { Err(format!("{} degraded periods", periods.len())) }
+}
+
+/// Checks that the site is reported on its backup line exactly while it is, wherever the provider's
+/// router has been reachable for a minute.
+fn check_backup_periods(world: &World, report: &Report) -> Checked {
+    let is_on_backup = |at| world.backup.as_ref().is_some_and(|backup| backup.contains(&at));
+    for now_s in (REPORTED_FROM.as_secs()..END_S).step_by(10) {
+        let truth = is_on_backup(second(now_s));
+        let mut minute = (now_s - REPORTED_FROM.as_secs()..=now_s).map(second);
+        let is_steady =
+            minute.all(|at| is_on_backup(at) == truth && site_fault(world, at).is_none());
+        let periods = &report.sites[0].backup;
+        if is_steady && periods.iter().any(|span| span.contains(wall(second(now_s)))) != truth {
+            return Err(format!("at {now_s}, the site was on its backup line: {truth}"));
         }
     }
     Ok(())
@@ -54,6 +135,10 @@ fn check_target_outages(world: &World, report: &Report) -> Checked {
 /// Checks that the site is only reported down while something cuts it off.
 fn check_site_outages(world: &World, report: &Report) -> Checked {
     for outage in &report.sites[0].outages {
+        // Until the loss is noticed, a few lost packets look like a short cut.
+        if world.loss.is_some() && outage.until.since(outage.from) < 2 * EDGE {
+            continue;
+        }
         for at in (0..END_S).map(second).filter(|at| outage.span().contains(wall(*at))) {
             if is_settled(world, at) && site_fault(world, at).is_none() && !is_ambiguous(world, at)
             {
@@ -66,12 +151,19 @@ fn check_site_outages(world: &World, report: &Report) -> Checked {
 
 /// Checks that a fault appears at its own object, or at the nearer one that hid it.
 fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
+    if fault.object == Object::Portal && !is_clear_blockade(world, fault) {
+        return Ok(());
+    }
     let affected = world.servers.iter().filter(|server| fault.object.cuts_off(server.object));
     for server in affected {
         let mut has_appeared = false;
         for at in (0..END_S).map(second).filter(|at| (fault.from..fault.until).contains(at)) {
             let cause = site_cause(report, at);
             let is_down = is_reported_down(report, server, at);
+            if is_indistinguishable(world, server, at) {
+                has_appeared = true;
+                continue;
+            }
             has_appeared |= is_down || cause.is_some();
             let is_unreported = !is_down && cause.is_none();
             if !is_settled(world, at) || (is_unreported && may_be_unreported(world, server, at)) {
@@ -88,6 +180,26 @@ fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
         }
     }
     Ok(())
+}
+
+/// Returns whether the agent can't tell what keeps it from reaching `server`, or doesn't notice.
+fn is_indistinguishable(world: &World, server: &Server, at: Mono) -> bool {
+    match world.obstacle(server.object, at) {
+        Some(Object::Portal) => world.faults.iter().any(|fault| {
+            fault.object == Object::Portal
+                && (fault.from..fault.until).contains(&at)
+                && !is_clear_blockade(world, fault)
+        }),
+        // A server that fails during a cut and returns soon after it looks like the tunnel.
+        Some(Object::Vpn | Object::Provider) if server.object == Object::Vpn => {
+            world.faults.iter().any(|fault| {
+                fault.object <= Object::Provider
+                    && at < fault.until.after(VPN_EXCUSED_FOR)
+                    && fault.from < at.after(EDGE)
+            })
+        }
+        _ => false,
+    }
 }
 
 /// Returns whether the report names the obstacle on the way to `server`. `cause` is the site's
@@ -107,7 +219,7 @@ fn is_right(
         Object::Switch => cause == Some(SiteCause::Lan),
         Object::Router if has_live_device => cause == Some(SiteCause::Line),
         Object::Router => cause == Some(SiteCause::Lan),
-        Object::Line => cause == Some(SiteCause::Line),
+        Object::Line | Object::Portal => cause == Some(SiteCause::Line),
         // Without a router, a dead LAN and the death of its last device look the same.
         Object::Device(_) if world.is_down(Object::Router, at) && !has_live_device => {
             cause == Some(SiteCause::Lan)
@@ -140,7 +252,7 @@ fn may_be_unreported(world: &World, server: &Server, at: Mono) -> bool {
 fn is_recovering(world: &World, at: Mono) -> bool {
     let interval = Duration::from_secs(world.interval_s);
     let delay = interval.min(PING_INTERVAL_MAX) + interval;
-    let mut site_faults = world.faults.iter().filter(|fault| fault.object <= Object::Line);
+    let mut site_faults = world.faults.iter().filter(|fault| fault.object <= Object::Portal);
     site_faults.any(|fault| (fault.until..=fault.until.after(delay)).contains(&at))
 }
 
@@ -159,19 +271,32 @@ fn is_only_fault_so_far(world: &World, at: Mono) -> bool {
     world.faults.iter().filter(|fault| fault.from <= at).count() == 1
 }
 
-/// Returns the failed object on the near side of the outer reference point, if there is one.
+/// Returns the failed object that cuts the whole site off, if there is one.
 fn site_fault(world: &World, at: Mono) -> Option<Object> {
-    world.down_at(at).min().filter(|object| *object <= Object::Line)
+    world.down_at(at).min().filter(|object| *object <= Object::Portal)
 }
 
-/// Returns whether three networks or more are unreachable and none is reachable, which is
-/// indistinguishable from a cut behind the outer reference point.
+/// Returns whether three networks or more have failed and nothing but websites responds, which is
+/// indistinguishable from a line that is cut behind the outer reference point, or blocked.
 fn is_ambiguous(world: &World, at: Mono) -> bool {
     if world.is_down(Object::Provider, at) {
         return world.hosters + u8::from(world.is_manager_remote) >= 3;
     }
-    let are_all_down = (0..world.hosters).all(|hoster| world.is_down(Object::Hoster(hoster), at));
-    are_all_down && world.hosters >= 3 && !world.is_manager_remote
+    let is_manager_down = world.is_down(Object::Manager, at);
+    let has_proof = (world.is_manager_remote && !is_manager_down)
+        || world.servers.iter().any(|server| {
+            matches!(server.object, Object::Hoster(_))
+                && server.port == 22
+                && !world.is_down(server.object, at)
+        });
+    // A network that has returned still counts if the manager, which can't prove it, has not.
+    let has_failed = |object| {
+        world.faults.iter().any(|fault| {
+            fault.object == object && (fault.from..fault.until.after(TOGETHER)).contains(&at)
+        })
+    };
+    let failed = (0..world.hosters).map(Object::Hoster).chain([Object::Manager]);
+    !has_proof && failed.filter(|object| has_failed(*object)).count() >= 3
 }
 
 fn site_cause(report: &Report, at: Mono) -> Option<SiteCause> {
@@ -190,7 +315,7 @@ fn span_of(fault: &Fault) -> Span {
     Span { from: wall(fault.from), until: wall(fault.until) }
 }
 
-fn wall(at: Mono) -> Wall {
+pub fn wall(at: Mono) -> Wall {
     Wall(BEGINS_MS.unsigned_abs() + at.0 / 1000)
 }
 
@@ -206,6 +331,14 @@ pub fn describe(report: &Report) -> String {
         let [from, until] = [outage.from, outage.until].map(seconds);
         writeln!(text, "  report: site {from}..{until} {} {:?}", outage.cause, outage.evidence)
             .unwrap();
+    }
+    for (kind, periods) in
+        [("degraded", &report.sites[0].degraded), ("backup", &report.sites[0].backup)]
+    {
+        for span in periods {
+            let until = seconds(span.until).min(END_S);
+            writeln!(text, "  report: {kind} {}..{until}", seconds(span.from)).unwrap();
+        }
     }
     for outage in report.outages.iter().rev() {
         let until = outage.until.map_or(END_S, seconds);

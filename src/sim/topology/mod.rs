@@ -1,11 +1,15 @@
 //! Simulates a site whose devices, switch, router, line, provider, hosters and power fail in random,
-//! overlapping ways, and compares the manager's report with what really happened.
+//! overlapping ways, and compares the manager's report and alerts with what really happened. The line
+//! may also lose packets, be blocked by a portal or be replaced by a backup line, and the provider's
+//! router may limit its replies.
 //!
 //! ```text
 //! agent ─┬─ switch ── router ── line ── provider ─┬─ hosters
-//! devices┘                                        └─ manager, unless it runs on the agent's host
+//! devices┘                                        ├─ a server behind a VPN
+//!                                                 └─ manager, unless it runs on the agent's host
 //! ```
 
+mod alerts;
 mod check;
 mod site;
 mod world;
@@ -15,7 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::setting;
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
-use site::Site;
+use site::{Outcome, Site};
 use world::World;
 
 /// Runs one sequence of faults, and returns what the report gets wrong.
@@ -23,9 +27,13 @@ fn run(seed: u64) -> Result<(), String> {
     let _time = time::start(seed);
     let _disk = disk::start();
     let world = World::random(&mut SeededRng::new(seed));
-    let report = Site::new(&world, seed).run();
-    check::compare(&world, &report)
-        .map_err(|problem| format!("seed {seed}: {problem}\n{world}{}", check::describe(&report)))
+    let Outcome { report, alerts } = Site::new(&world, seed).run();
+    check::compare(&world, &report).and_then(|()| alerts::compare(&world, &alerts)).map_err(
+        |problem| {
+            let seen = check::describe(&report) + &alerts::describe(&alerts);
+            format!("seed {seed}: {problem}\n{world}{seen}")
+        },
+    )
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.

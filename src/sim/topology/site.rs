@@ -3,10 +3,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::world::{END_S, MANAGER, Object, World, second};
+use super::world::{END_S, MAIN_LINE, MANAGER, Object, Server, World, second};
 use crate::agent::simulated::{SimAgent, SimSession};
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
+use crate::model::alert::AlertEvent;
 use crate::model::{Mono, Target};
 use crate::net::backoff::backoff_delay;
 use crate::probe::path::Contact;
@@ -22,6 +23,13 @@ const SPOOL_BYTES: u64 = 64 << 20;
 /// How long a connection attempt to an unreachable manager takes.
 const DIAL_TAKES: Duration = Duration::from_secs(5);
 
+/// What the manager made of a run.
+pub struct Outcome {
+    pub report: Report,
+    /// The events that the receiver got, and when.
+    pub alerts: Vec<(Mono, AlertEvent)>,
+}
+
 /// The programs of a simulated site, and the connection between them.
 pub struct Site<'w> {
     world: &'w World,
@@ -35,6 +43,7 @@ pub struct Site<'w> {
     to_agent: Vec<u8>,
     dial_at: Mono,
     failed_dials: u32,
+    alerts: Vec<(Mono, AlertEvent)>,
     /// Whether to print the programs' logs.
     is_loud: bool,
 }
@@ -45,10 +54,12 @@ impl<'w> Site<'w> {
         let targets: Vec<String> = world
             .servers
             .iter()
-            .map(|server| format!(r#"{{"name":"{}","address":"{}:80"}}"#, server.name, server.ip))
+            .map(|Server { name, ip, port, .. }| {
+                format!(r#"{{"name":"{name}","address":"{ip}:{port}"}}"#)
+            })
             .collect();
         let fleet = format!(
-            r#"{{"agents":[{{"name":"site","address":"127.0.0.1:1000"}}],"defaults":{{"interval":"{}s","timeout":"3s"}},"targets":[{}]}}"#,
+            r#"{{"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}],"alerts":[{{"name":"log","run":["/log"]}}],"defaults":{{"interval":"{}s","timeout":"3s"}},"targets":[{}]}}"#,
             world.interval_s,
             targets.join(",")
         );
@@ -66,12 +77,13 @@ impl<'w> Site<'w> {
             to_agent: Vec::new(),
             dial_at: Mono(0),
             failed_dials: 0,
+            alerts: Vec::new(),
             is_loud: setting("TCPMON_TELL", 0) > 0,
         }
     }
 
-    /// Runs to the end, and returns the manager's report.
-    pub fn run(mut self) -> Report {
+    /// Runs to the end, and returns the manager's report and alerts.
+    pub fn run(mut self) -> Outcome {
         let mut now = clock::mono();
         while now < second(END_S) {
             time::set_mono(now);
@@ -87,7 +99,7 @@ impl<'w> Site<'w> {
         self.manager.enter();
         let manager = self.manager.program.as_ref().unwrap();
         manager.save().unwrap();
-        manager.report(manager.now())
+        Outcome { report: manager.report(manager.now()), alerts: self.alerts }
     }
 
     fn is_link_usable(&self, now: Mono) -> bool {
@@ -125,7 +137,7 @@ impl<'w> Site<'w> {
             self.agent.boot.1 = now;
             self.agent.enter();
             let agent = SimAgent::start(&self.agent.dir, &self.agent.name, SPOOL_BYTES);
-            self.agent.program = Some(agent.unwrap());
+            self.agent.program.insert(agent.unwrap()).times_connects = true;
             self.dial_at = now;
             self.failed_dials = 0;
         }
@@ -152,13 +164,16 @@ impl<'w> Site<'w> {
         self.agent.enter();
         if let Some(agent) = &mut self.agent.program {
             agent.step_with_pings(
-                |target| world.connect(object_of(world, target), now),
+                |target| world.connect(server_of(world, target), now),
                 |ping| world.ping(ping),
             );
         }
         self.manager.enter();
         if let Some(manager) = &mut self.manager.program {
-            manager.turn(|_| Ok(()));
+            manager.turn(|message| {
+                self.alerts.extend(message.events.iter().map(|event| (now, event.clone())));
+                Ok(())
+            });
             for notice in manager.notices().iter().filter(|_| self.is_loud) {
                 eprintln!("{:.1} manager: {notice}", now.0 as f64 / 1e6);
             }
@@ -260,8 +275,8 @@ impl<'w> Site<'w> {
     }
 }
 
-fn object_of(world: &World, target: &Target) -> Object {
-    world.servers.iter().find(|server| server.name == target.name.as_str()).unwrap().object
+fn server_of<'w>(world: &'w World, target: &Target) -> &'w Server {
+    world.servers.iter().find(|server| server.name == target.name.as_str()).unwrap()
 }
 
 fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {

@@ -1,0 +1,108 @@
+//! Compares the alerts that were sent with the ground truth.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use super::check::{Checked, REPORTED_FROM, is_clear_blockade, may_be_down, wall};
+use super::world::{Fault, Object, World};
+use crate::model::Mono;
+use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
+use crate::model::maintenance::Span;
+
+/// Faults that are less than this apart may be announced together, and this long after their end.
+const INCIDENT_GAP: Duration = Duration::from_secs(120);
+
+pub fn compare(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
+    check_targets(world, alerts)?;
+    check_site(world, alerts)?;
+    let degraded = alerts
+        .iter()
+        .filter(|(_, event)| matches!(event.subject, Subject::Line(_)) && is_bad_news(event));
+    match (degraded.count(), &world.loss) {
+        (0, None) | (1, Some(_)) => Ok(()),
+        (0, Some(_)) if !world.can_confirm_loss() => Ok(()),
+        (count, _) => Err(format!("the line was announced as degraded {count} times")),
+    }
+}
+
+fn is_bad_news(event: &AlertEvent) -> bool {
+    !event.is.is_fine() || event.is_past()
+}
+
+/// Checks that no healthy target is announced as down.
+fn check_targets(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
+    for (at, event) in alerts.iter().filter(|(_, event)| event.on == EventKind::Down) {
+        let Subject::Target(name) = &event.subject else { continue };
+        let server = world.servers.iter().find(|server| server.name == name.as_str()).unwrap();
+        let span = Span { from: event.began(), until: wall(*at) };
+        if event.is.condition != Condition::Flapping && !may_be_down(world, server.object, span) {
+            return Err(format!("{name} was healthy when it was announced"));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that each incident with a long fault of the site is announced, and no fault twice.
+fn check_site(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
+    let announcements: Vec<&(Mono, AlertEvent)> = alerts
+        .iter()
+        .filter(|(_, event)| matches!(event.subject, Subject::Agent(_)) && is_bad_news(event))
+        .collect();
+    let mut explained = 0;
+    for incident in incidents(world) {
+        let from = incident[0].from;
+        let until = incident.iter().map(|fault| fault.until).max().unwrap().after(INCIDENT_GAP);
+        let sent = || announcements.iter().filter(|(at, _)| (from..until).contains(at));
+        let count = sent().count();
+        // A site that begins to flap is announced as such instead of as recovered.
+        let flapping = sent().any(|(_, event)| event.is.condition == Condition::Flapping);
+        let is_due = incident.iter().any(|fault| must_be_announced(world, fault));
+        if count > incident.len() + usize::from(flapping) || (is_due && count == 0) {
+            return Err(format!(
+                "the incident at {}s was announced {count} times",
+                from.0 / 1_000_000
+            ));
+        }
+        explained += count;
+    }
+    if explained < announcements.len() {
+        return Err("the site was announced without a fault".to_string());
+    }
+    Ok(())
+}
+
+fn must_be_announced(world: &World, fault: &Fault) -> bool {
+    let is_site_fault = match fault.object {
+        // A manager on the same host stops too, and doesn't announce that.
+        Object::Power => world.is_manager_remote,
+        Object::Portal => is_clear_blockade(world, fault),
+        object => object <= Object::Line,
+    };
+    is_site_fault && fault.until.since(fault.from) >= REPORTED_FROM
+}
+
+/// Groups the faults that may look like a fault of the site into incidents.
+fn incidents(world: &World) -> Vec<Vec<&Fault>> {
+    let mut incidents: Vec<Vec<&Fault>> = Vec::new();
+    for fault in &world.faults {
+        if matches!(fault.object, Object::Device(_) | Object::Vpn) {
+            continue;
+        }
+        match incidents.last_mut() {
+            Some(last) if last.iter().any(|other| fault.from < other.until.after(INCIDENT_GAP)) => {
+                last.push(fault);
+            }
+            _ => incidents.push(vec![fault]),
+        }
+    }
+    incidents
+}
+
+/// Lists the alerts, for the message of a failed check.
+pub fn describe(alerts: &[(Mono, AlertEvent)]) -> String {
+    let mut text = String::new();
+    for (at, event) in alerts {
+        writeln!(text, "  alert: {} {}", at.0 / 1_000_000, event.text).unwrap();
+    }
+    text
+}
