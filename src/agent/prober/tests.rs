@@ -93,9 +93,8 @@ fn a_result_that_waits_outlives_the_agent() {
     let job = prober.take().unwrap();
     let silent = Some(FailureKind::Timeout);
     let sample = sample(&job.target.name, Duration::from_secs(3), silent, Duration::ZERO);
-    let before = recorder.spool.last();
     prober.handle_result(&job, sample);
-    assert_eq!(recorder.spool.last(), before, "it does not wait");
+    assert_eq!(recorder.targets(), [], "it does not wait");
     drop((prober, recorder));
     let (prober, recorder) = start();
     assert_eq!(recorder.spool.last(), 1);

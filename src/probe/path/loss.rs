@@ -14,6 +14,8 @@ use crate::model::Mono;
 
 /// The number of points. A point is identified by its index.
 pub(super) const POINTS: usize = 5;
+/// The index of the ISP's router among the points. The hosts follow it.
+pub(super) const ROUTER: usize = 0;
 /// How long packets are kept. It takes this long to recognise a slightly lossy server at the default
 /// probe interval.
 const HISTORY: Duration = Duration::from_secs(900);
@@ -129,6 +131,19 @@ impl PacketLog {
         let mut is_kept = Vec::with_capacity(packets.len());
         for run in packets.chunk_by(|a, b| a.is_lost == b.is_lost) {
             is_kept.extend(std::iter::repeat_n(!is_line_outage(run), run.len()));
+        }
+
+        // The router may keep replying while everything behind it is cut off.
+        let to_hosts: Vec<usize> = (0..packets.len())
+            .filter(|index| usize::from(packets[*index].point) != ROUTER)
+            .collect();
+        for run in to_hosts.chunk_by(|a, b| packets[*a].is_lost == packets[*b].is_lost) {
+            let is_long = run.len() >= OUTAGE_RUN_MIN && packets[run[0]].is_lost;
+            if is_long
+                && is_line_outage(&run.iter().map(|index| packets[*index]).collect::<Vec<_>>())
+            {
+                run.iter().for_each(|lost| is_kept[*lost] = false);
+            }
         }
 
         let mut runs: [Vec<usize>; POINTS] = Default::default();
@@ -266,6 +281,7 @@ mod tests {
             ("a strict rate limit", &["xxxxxx.xxxxxx.", "..x...x..."], 10, 2),
             ("a host's outage", &["..........", "..xxxxx..."], 14, 0),
             ("an outage that may follow", &["......xx", "......xx"], 12, 0),
+            ("a cut behind the router", &["......", ".xxx..", ".xxx.."], 12, 0),
             ("a short cut", &["...xxx....", "...xxx...."], 14, 0),
         ] {
             assert_eq!(common(points), Count { sent, lost }, "{name}");

@@ -8,14 +8,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::loss::{CommonLoss, Count, OUTAGE_RUN_MIN, POINTS, PacketLog};
+use super::loss::{CommonLoss, Count, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
 use super::peers::network_of;
 use super::reference::{HopPing, HopReply, Purpose};
 use crate::model::line::{LineLatency, LineQuality, LossThreshold};
 use crate::model::{Mono, micros, millis};
 
-/// The index of the ISP's router among the points. The hosts follow it.
-const ROUTER: usize = 0;
 const MINUTE: Duration = Duration::from_secs(60);
 /// The period of the first record is short, so that a new site soon has figures.
 const FIRST_PERIOD: Duration = Duration::from_secs(15);
@@ -33,6 +31,8 @@ const POOLED_EVIDENCE_MIN: f64 = 10.0;
 const POINT_EVIDENCE_MIN: f64 = 8.0;
 /// The losses with which a point confirms the loss of the others.
 const CONFIRMING_LOST_MIN: u64 = 3;
+/// The packets that it takes for those losses not to be a short outage of the host.
+const CONFIRMING_SENT_MIN: u64 = 10;
 /// A router that limits its replies never answers this many quick pings in a row.
 const UNLIMITED_REPLIES_MIN: u64 = 3;
 /// The loss from which a router is suspected of limiting its replies.
@@ -443,7 +443,10 @@ impl LineMeter {
         }
         let is_unlimited = self.is_router_unlimited(window, now);
         let confirms = |point: usize| {
-            counts[point].lost >= CONFIRMING_LOST_MIN && (point != ROUTER || is_unlimited)
+            let Count { sent, lost } = counts[point];
+            lost >= CONFIRMING_LOST_MIN
+                && sent >= CONFIRMING_SENT_MIN
+                && (point != ROUTER || is_unlimited)
         };
         let recent = common.within(RECOVERY, now);
         // Without the router's word, the lossy hosts may just share a lossy hoster.
