@@ -63,7 +63,9 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
     site.audited();
     let status = site.reading(&["status", "--json"]);
     assert!(!status.contains(r#""pending":true"#), "{status}");
-    assert!(!status.contains(r#""state":"unknown""#), "{status}");
+    // An agent without a public address can't measure its line.
+    let targets = status.replace(r#""line":{"state":"unknown""#, "");
+    assert!(!targets.contains(r#""state":"unknown""#), "{status}");
     site.keeps_secrets(&mut [&mut attic, &mut cellar, &mut manager]);
 }
 
