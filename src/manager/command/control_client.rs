@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use super::site_status::AGENT;
 use crate::base::error::{Error, Result};
 use crate::base::json::Field;
 use crate::base::text;
@@ -48,8 +49,9 @@ pub(crate) const TOKEN_FILE: &str = "token file";
 /// sequences are allowed only in a frame of the live view, and only those needed for drawing.
 pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     let request = words.iter().map(|word| word.to_string()).collect::<Vec<String>>().json();
-    // Use a longer timeout for testing a receiver and for loading a fleet, which can both be slow.
-    let is_slow = matches!(words.first(), Some(&("alert" | LOAD)));
+    // Testing a receiver, loading a fleet and reading the history of a site can all be slow.
+    let is_slow = matches!(words.first(), Some(&("alert" | LOAD)))
+        || words.iter().any(|word| word.starts_with(AGENT));
     let operation = if is_slow {
         control_socket::SLOW_CONTROL_REQUEST
     } else {

@@ -18,6 +18,7 @@ pub mod rehearse;
 pub mod report;
 pub mod serve;
 pub mod silence;
+mod site_status;
 pub mod status;
 mod tokens;
 pub mod validate;

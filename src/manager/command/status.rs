@@ -11,6 +11,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::AgentStatus;
 use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
+use crate::manager::command::site_status::{AGENT, site_status};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, tokens};
 use crate::manager::display::json;
@@ -42,7 +43,7 @@ pub const PROGRAM: Program = Program {
     about: "Shows what is up and what is down now.",
     usage: &[
         "tcpmon-manager status [--all | --short | --json | --check] [--zone ZONE] [--data DIR]",
-        "tcpmon-manager status TARGET|PATTERN [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status TARGET|PATTERN|agent:NAME [--zone ZONE] [--data DIR]",
     ],
     opts: &[
         DATA,
@@ -202,8 +203,8 @@ fn load_failure_notice(core: &Core) -> Option<String> {
     ))
 }
 
-/// Returns the details of the target whose name or address is `selector`. If there is none,
-/// `selector` is taken as a pattern, and the status tables are filtered by it.
+/// Returns the details of the target whose name or address is `selector`, or of the site
+/// `agent:NAME`. Any other `selector` is taken as a pattern that filters the status tables.
 fn selected_status(
     core: &Core,
     mut snapshot: Snapshot,
@@ -214,6 +215,10 @@ fn selected_status(
         if target.name.as_str() == selector || target.address.to_string() == selector {
             return Ok(target_details(core, &snapshot, &target, columns));
         }
+    }
+
+    if let Some(name) = selector.strip_prefix(AGENT) {
+        return site_status(core, &snapshot, name);
     }
 
     let selection = silences::select_part(&[selector.to_string()], &core.fleet())?;

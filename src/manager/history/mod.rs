@@ -11,6 +11,7 @@ mod line_stats;
 pub(crate) mod pruning;
 pub mod report;
 pub mod scope;
+pub(crate) mod site_incidents;
 pub(crate) mod sites;
 pub mod trends;
 pub mod uptime;

@@ -8,7 +8,7 @@ use crate::manager::silences::EXCLUDED_MAX;
 use crate::model::config::{Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::{ByName, Wall};
+use crate::model::{ByName, Name, Wall};
 
 /// The parameters for replaying histories: the time window to cover, and each target's settings.
 #[derive(Default)]
@@ -26,6 +26,8 @@ pub struct Scope {
     /// were removed before the `read` period began are omitted.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
+    /// The only agents whose records are read, or `None` for all of them.
+    pub(crate) agents: Option<Vec<Name>>,
 }
 
 pub struct ScopeTarget {
@@ -57,7 +59,15 @@ impl Scope {
                     .insert(target.label.clone(), ScopeTarget::new(target, &occurrences, window)?);
             }
         }
-        Ok(Scope { window, read, changes_max, skips_later_records: false, targets, catalogue })
+        Ok(Scope {
+            window,
+            read,
+            changes_max,
+            skips_later_records: false,
+            targets,
+            catalogue,
+            agents: None,
+        })
     }
 
     /// Extends the scope for a report that is made at `now`, so that it also reads the results just

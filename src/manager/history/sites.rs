@@ -34,6 +34,8 @@ const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 pub(crate) struct SiteReport {
     /// The name of the agent at this location.
     pub name: Name,
+    /// When the site was first observed within the period, if it was.
+    pub since: Option<Wall>,
     pub uptime: Uptime,
     /// The outages, oldest first, clipped to the period.
     pub outages: Vec<SiteOutage>,
@@ -58,6 +60,7 @@ impl SiteReport {
     pub fn new(name: Name, timeline: &SiteTimeline, window: Span) -> SiteReport {
         SiteReport {
             name,
+            since: timeline.running.iter().find_map(|span| Some(span.overlap(window)?.from)),
             uptime: Uptime::new(window, &Spans::default(), &state_changes(timeline)),
             outages: timeline.outages_within(window),
             is_down: timeline

@@ -164,6 +164,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             log::line(error);
         }
         for (agent, id, dir) in replay::histories(data)? {
+            if history.scope.agents.as_ref().is_some_and(|agents| !agents.contains(&agent)) {
+                continue;
+            }
             let state = AgentState::load(data, &agent)?;
             history.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
@@ -668,7 +671,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         sites
     }
 
-    fn site_report(
+    pub(crate) fn site_report(
         &self,
         agent: &Name,
         window: Span,

@@ -174,6 +174,17 @@ pub fn format_uptime(uptime: &Uptime) -> Html {
     }
 }
 
+pub fn latency_tile(title: &str, us: Option<u64>, note: &str) -> Html {
+    let value = if us.is_some() { html!("{} ms", format_ms(us)) } else { Html::default() };
+    tile(title, value, note)
+}
+
+/// Formats a headline figure, with a dash if `value` is empty.
+pub fn tile(title: &str, value: Html, note: &str) -> Html {
+    let value = if value.is_empty() { html!("–") } else { value };
+    html!("<small>{}</small><strong>{}</strong><small>{}</small>", title, value, note)
+}
+
 /// The appearance of one uptime bar. The variants are in the order in which they are drawn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum BarStyle {

@@ -1,15 +1,10 @@
 //! The SVG chart of a target's median latency, with a line per agent and a band per outage.
-//!
-//! The plot is stretched to the width of the page. One horizontal unit is one time bucket, and one
-//! vertical unit is one pixel.
 
-use std::time::Duration;
-
+use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis};
 use super::components::format_ms;
 use super::{ListedTarget, View};
 use crate::base::html::{Html, html};
 use crate::base::text::truncate;
-use crate::base::time_zone::{LocalTime, Zone};
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::history::window::Outage;
 use crate::model::Wall;
@@ -20,73 +15,10 @@ use crate::model::stats::charts::Series;
 const LINES_MAX: usize = 6;
 /// Number of line colours in the style sheet.
 const COLOURS: usize = 3;
-/// The height of the plot, in pixels.
-const HEIGHT: u64 = 180;
-/// Number of grid steps on the latency axis.
-const GRID_STEPS: u64 = 3;
 /// Minimum vertical distance between two labels, in pixels.
 const LABEL_SPACING: u64 = 14;
-const TIME_LABELS_MAX: u64 = 7;
-
-/// The horizontal axis.
-struct TimeAxis {
-    from: Wall,
-    until: Wall,
-    bucket_ms: u64,
-    /// Number of time buckets that the chart shows.
-    width: u64,
-    /// Number of time buckets that are left out at the start of the range, because they precede the
-    /// recorded history.
-    skipped: usize,
-}
-
-impl TimeAxis {
-    /// Creates an axis that covers the completed time buckets of `range`. Buckets before `since`,
-    /// the start of the recorded history, are omitted. If no completed buckets remain, the axis
-    /// covers the current bucket.
-    fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
-        let (bucket_ms, bucket_count) = range.size();
-        let completed = bucket_count as u64 - 1;
-        let start = range.begins(now);
-        let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed);
-        let width = (completed - skipped).max(1);
-        let from = start.after(Duration::from_millis(skipped * bucket_ms));
-        let until = Wall(from.0 + width * bucket_ms);
-        TimeAxis { from, until, bucket_ms, width, skipped: skipped as usize }
-    }
-
-    /// Returns the x coordinate of `at`, measured in time buckets. The middle of the first bucket
-    /// is at 0, the middle of the second at 1, and so on.
-    fn x(&self, at: Wall) -> f64 {
-        let offset_ms = at.clamp(self.from, self.until).0 - self.from.0;
-        offset_ms as f64 / self.bucket_ms as f64 - 0.5
-    }
-}
-
-/// The vertical axis.
-struct LatencyAxis {
-    step_us: u64,
-    /// Whether any probe has succeeded. If not, the axis has no labels.
-    has_data: bool,
-}
-
-impl LatencyAxis {
-    fn new(max_us: u64) -> LatencyAxis {
-        LatencyAxis { step_us: grid_step(max_us), has_data: max_us > 0 }
-    }
-
-    fn y(&self, us: u64) -> u64 {
-        HEIGHT - us * HEIGHT / (GRID_STEPS * self.step_us)
-    }
-
-    /// Formats the latency at a grid line, in milliseconds.
-    fn label(&self, grid_line: u64, suffix: &str) -> String {
-        if !self.has_data {
-            return String::new();
-        }
-        format!("{}{suffix}", (grid_line * self.step_us) as f64 / 1e3)
-    }
-}
+/// The y coordinate of the labels on the time axis.
+const TIME_LABELS_Y: u64 = HEIGHT + 24;
 
 /// Draws the chart for `range`. `since` is the start of the target's history.
 pub fn render(
@@ -102,9 +34,7 @@ pub fn render(
     let rows = &status.rows[..status.rows.len().min(LINES_MAX)];
     let mut lines = Vec::new();
     for (row, mut line) in rows.iter().zip(view.latencies(target, range, LINES_MAX)) {
-        // Draw only completed buckets, so that the chart changes at most once per bucket.
-        line.pop();
-        line.drain(..line.len().min(time_axis.skipped));
+        time_axis.clip(&mut line);
         // If the history has only just begun, it may have no latencies for this target yet. Plot
         // the median of the latest results instead.
         if time_axis.width <= 2 && line.iter().all(|us| *us == 0) {
@@ -125,8 +55,11 @@ pub fn render(
         paths += html!("<path class=\"a{}\" d=\"{}\"/>", index % COLOURS, data);
     }
 
-    let bands: Html = outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
-    let mut labels = time_labels(&time_axis, &view.zone);
+    let bands: Html = outages
+        .iter()
+        .map(|outage| time_axis.band(outage.from, outage.until, "down", HEIGHT))
+        .collect();
+    let mut labels = time_axis.labels(&view.zone, TIME_LABELS_Y);
     if !view.agents.is_empty() {
         labels += line_labels(rows, &lines, &latency_axis);
     }
@@ -142,23 +75,6 @@ pub fn render(
         high = latency_axis.label(3, " ms"),
         labels = labels,
     )
-}
-
-/// Draws an outage as a band, or returns `None` if it is outside the chart.
-fn outage_band(outage: &Outage, axis: &TimeAxis) -> Option<Html> {
-    let left = axis.x(outage.from);
-    let right = axis.x(outage.until.unwrap_or(axis.until));
-    if right <= axis.x(axis.from) || left >= axis.x(axis.until) {
-        return None;
-    }
-    // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
-    let width = (right - left).max(axis.width as f64 / 600.0);
-    Some(html!(
-        "<rect x=\"{}\" width=\"{}\" height=\"{}\"/>",
-        format_args!("{left:.2}"),
-        format_args!("{width:.2}"),
-        HEIGHT
-    ))
 }
 
 /// Builds an SVG path, with a gap wherever more than `gap_max` consecutive buckets have no latency.
@@ -227,85 +143,6 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> H
     out
 }
 
-/// The format of a label on the time axis.
-#[derive(Clone, Copy)]
-enum TimeFormat {
-    Clock,
-    Weekday,
-    Date,
-}
-
-impl TimeFormat {
-    fn label(self, time: LocalTime<'_>) -> String {
-        match self {
-            TimeFormat::Clock => time.minute(),
-            TimeFormat::Weekday => time.date().weekday().to_string(),
-            TimeFormat::Date => time.date().day_and_month(),
-        }
-    }
-}
-
-/// Chooses the time between labels, in milliseconds, and their format.
-fn time_step(span_ms: u64) -> (u64, TimeFormat) {
-    const MINUTE_MS: u64 = 60_000;
-    const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
-
-    for minutes in [1, 2, 5, 10, 30, 60, 240] {
-        if span_ms < TIME_LABELS_MAX * minutes * MINUTE_MS {
-            return (minutes * MINUTE_MS, TimeFormat::Clock);
-        }
-    }
-    if span_ms < TIME_LABELS_MAX * DAY_MS {
-        return (DAY_MS, TimeFormat::Weekday);
-    }
-    (5 * DAY_MS, TimeFormat::Date)
-}
-
-/// Draws the labels of the time axis, at round local times.
-fn time_labels(axis: &TimeAxis, zone: &Zone) -> Html {
-    let span_ms = axis.until.0 - axis.from.0;
-    let (step_ms, format) = time_step(span_ms);
-    // Leave a margin on the left, so that the first label isn't clipped.
-    let earliest = Wall(axis.from.0 + span_ms / 50);
-    let [first, last] =
-        [earliest, axis.until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
-
-    let mut out = Html::default();
-    for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
-        let at = zone.to_utc(Wall(step * step_ms));
-        if at < earliest {
-            // Skip a label that would lie in the left margin or before the start of the axis. This
-            // can happen when clocks go back: the label's local time then occurs twice, and
-            // `to_utc` returns the first occurrence.
-            continue;
-        }
-        let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;
-        // Mark every second label, so that the style sheet can hide it on narrow screens.
-        let class = if index % 2 == 1 { html!(" class=\"o\"") } else { html!("") };
-        out += html!(
-            "<text{} x=\"{}%\" y=\"204\" text-anchor=\"middle\">{}</text>",
-            class,
-            format_args!("{x:.1}"),
-            format.label(zone.local(at))
-        );
-    }
-    out
-}
-
-/// Returns the grid spacing in microseconds: the smallest of 10, 20, 50, 100 and so on that makes
-/// the latency axis reach at least `max_us`.
-fn grid_step(max_us: u64) -> u64 {
-    let mut power_of_ten = 10;
-    loop {
-        for step in [power_of_ten, 2 * power_of_ten, 5 * power_of_ten] {
-            if GRID_STEPS * step >= max_us {
-                return step;
-            }
-        }
-        power_of_ten *= 10;
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -315,9 +152,5 @@ mod tests {
         let bars = [10, 30, 0, 0, 20];
         assert_eq!(path_data(&bars, 0, |us| us), "M0 10L1 30M3.5 20h1");
         assert_eq!(path_data(&bars, 2, |us| us), "M0 10L1 30L4 20");
-        assert_eq!(
-            [0, 90, 3000, 3001, 6001, 90_000].map(grid_step),
-            [10, 50, 1000, 2000, 5000, 50_000]
-        );
     }
 }

@@ -8,14 +8,17 @@
 //! [`View`], which holds what the client may see.
 
 mod api;
+mod chart_axes;
 mod components;
 mod latency_chart;
+mod line_chart;
 mod metrics;
 mod outages;
 mod page;
 mod public_names;
 mod query;
 mod report;
+mod site_page;
 mod sites;
 mod status_page;
 mod target_page;
@@ -28,7 +31,7 @@ use std::time::Duration;
 
 use self::page::Page;
 use self::public_names::DisplayNames;
-use self::query::Query;
+use self::query::{Query, Topic};
 use self::view::{ListedTarget, Schedule, View};
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{self, Error};
@@ -94,6 +97,7 @@ const ROUTES: &[(&str, Handler)] = &[
     ("/login", Handler::Login),
     ("/", Handler::Page),
     ("/target/*", Handler::Page),
+    ("/site/*", Handler::Page),
     ("/badge/*", Handler::Document(api::badge)),
     ("/report", Handler::Document(report::page)),
     ("/feed.atom", Handler::Document(|view, _| outages::feed(view))),
@@ -207,9 +211,10 @@ fn cached_page(view: &View, query: &Query) -> Result<Arc<Page>> {
     if let Some(page) = view.cached_pages().get(query) {
         return Ok(Arc::clone(page));
     }
-    let page = Arc::new(match &query.target {
-        None => status_page::render(view, query),
-        Some(name) => target_page::render(view, query, name)?,
+    let page = Arc::new(match &query.topic {
+        Topic::Fleet => status_page::render(view, query),
+        Topic::Target(name) => target_page::render(view, query, name)?,
+        Topic::Site(name) => site_page::render(view, query, name)?,
     });
     let mut cache = view.cached_pages();
     if cache.len() < PAGES_MAX {

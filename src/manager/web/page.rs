@@ -9,7 +9,7 @@ use std::io::ErrorKind;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use super::query::Query;
+use super::query::{Query, Topic};
 use super::{Result, View, Web, cached_page};
 use crate::base::crypto::{base64_string, sha256};
 use crate::base::html::{Html, element, html};
@@ -92,11 +92,11 @@ impl Page {
     }
 }
 
-/// Renders the status page or a target's page as a complete document.
+/// Renders a page as a complete document.
 pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
     let page = cached_page(view, query)?;
     // The relative path to the status page.
-    let root = if query.target.is_some() { "../" } else { "./" };
+    let root = if query.topic == Topic::Fleet { "./" } else { "../" };
     let footer_links: &[(&str, &str)] = match view.grant {
         Grant::Everything => {
             &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
@@ -123,9 +123,9 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
             _ => "5d6571",
         },
         style = Html::literal(STYLE),
-        note = match &query.target {
-            Some(_) => html!("<a href=\"../\">All targets</a>"),
-            None => Html::text(view.note()),
+        note = match query.topic {
+            Topic::Fleet => Html::text(view.note()),
+            Topic::Target(_) | Topic::Site(_) => html!("<a href=\"../\">All targets</a>"),
         },
         clock = now.minute(),
         offset_s = now.offset_s(),

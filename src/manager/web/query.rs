@@ -7,11 +7,19 @@ use crate::manager::display::locations::StateClass;
 use crate::model::stats::charts::Series;
 use crate::net::http::request::{Request, percent_encode};
 
+/// What a page is about.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum Topic {
+    Fleet,
+    Target(String),
+    /// The site of the agent with this name.
+    Site(String),
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Query {
-    /// The target to show, or `None` for the status page.
-    pub target: Option<String>,
-    /// The time range of the target's chart, or `None` to choose one automatically.
+    pub topic: Topic,
+    /// The time range of the chart, or `None` to choose one automatically.
     pub range: Option<Series>,
     /// Lower-case text to search for in names, addresses, groups and tags.
     pub search: String,
@@ -26,12 +34,18 @@ pub struct Query {
 impl Query {
     /// Parses a request's parameters. Invalid values fall back to their defaults.
     pub fn from_request(request: &Request) -> Query {
-        let target = request.path.strip_prefix("/target");
+        let topic = if let Some(name) = request.path.strip_prefix("/target/") {
+            Topic::Target(name.trim_start_matches('/').to_string())
+        } else if let Some(name) = request.path.strip_prefix("/site/") {
+            Topic::Site(name.to_string())
+        } else {
+            Topic::Fleet
+        };
         let range = request.query("range");
         let by_day = request.query("by") == Some(Series::Days.as_str());
         let page = request.query("page").and_then(|text| text.parse().ok());
         Query {
-            target: target.map(|name| name.trim_start_matches('/').to_string()),
+            topic,
             range: Series::CHARTS.into_iter().find(|series| Some(series.as_str()) == range),
             search: request.query("q").unwrap_or_default().to_lowercase(),
             state: request.query("state").and_then(StateClass::from_word),

@@ -8,7 +8,8 @@ use super::page::Page;
 use crate::base::html::{Html, element, html};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::locations::StateClass;
-use crate::manager::evaluate::site::{SiteCause, SiteOutage};
+use crate::manager::evaluate::site::SiteOutage;
+use crate::manager::history::site_incidents::IncidentKind;
 use crate::manager::history::sites::{SiteReport, newest_outages};
 use crate::model::alert::{Change, Subject};
 
@@ -57,20 +58,14 @@ pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
 /// Formats a site outage as an HTML list item with its start, cause and duration. Only an ongoing
 /// outage is styled as down.
 fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
-    let cause = match outage.cause {
-        SiteCause::Host => "host off",
-        SiteCause::Agent => "agent stopped",
-        SiteCause::Lan => "LAN down",
-        SiteCause::Line => "line down",
-        SiteCause::Unknown => "no contact",
-    };
+    let cause = IncidentKind::Outage(*outage).label();
     let mut text = format!("{cause} for {}", format_elapsed(outage.until.since(outage.from)));
     let mut class = StateClass::Up;
     if site.end_of(outage).is_none() {
         text += ", ongoing";
         class = StateClass::Down;
     }
-    let name = element("a class=\"i\"", site.name.as_str());
+    let name = html!("<a class=\"i\" href=\"site/{}\">{}</a>", site.name, site.name);
     list_item(class, name, time_element(outage.from, view.now, &view.zone), text)
 }
 

@@ -615,15 +615,11 @@ fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> Html {
         notes.push(Html::text(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX)));
     }
     notes.extend(sites::statistics(agent, sites));
+    let link = html!("<a href=\"site/{}\">{}</a>", agent.name, agent.name);
     if notes.is_empty() {
-        return html!("<span class=\"i {}\">{}</span>", class, agent.name);
+        return html!("<span class=\"i {}\">{}</span>", class, link);
     }
-    html!(
-        "<span class=\"i {}\">{} <small>{}</small></span>",
-        class,
-        agent.name,
-        Html::join(notes, ", ")
-    )
+    html!("<span class=\"i {}\">{} <small>{}</small></span>", class, link, Html::join(notes, ", "))
 }
 
 /// Lists the alert receivers whose deliveries are failing, with the reason.

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use super::chart_axes::range_links;
 use super::components::{
     TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
-    format_ms, format_uptime, format_window, list_item, list_or_message, notes_html, seen_by,
-    time_element,
+    format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, seen_by,
+    tile, time_element,
 };
 use super::page::Page;
 use super::query::Query;
@@ -166,38 +167,12 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> Html {
     tile(title, format_uptime(&uptime), &note)
 }
 
-fn latency_tile(title: &str, us: Option<u64>, note: &str) -> Html {
-    let value = if us.is_some() { html!("{} ms", format_ms(us)) } else { Html::default() };
-    tile(title, value, note)
-}
-
-fn tile(title: &str, value: Html, note: &str) -> Html {
-    let value = if value.is_empty() { html!("–") } else { value };
-    html!("<small>{}</small><strong>{}</strong><small>{}</small>", title, value, note)
-}
-
 /// Chooses the chart's default time range. This is normally the last day, but if the history is
 /// short or a problem began recently, it is the last hour, which shows more detail.
 fn default_range(view: &View, status: &TargetStatus<'_>, age: Duration) -> Series {
     let has_recent_problem =
         needs_attention(status) && status.since.is_some_and(|since| view.now.since(since) < HOUR);
     if age < 4 * HOUR || has_recent_problem { Series::LastHour } else { Series::LastDay }
-}
-
-/// Formats the links that switch the chart's time range, from the shortest range up to the first
-/// one that covers the whole history. Returns nothing if there would be only one link.
-fn range_links(selected: Series, age: Duration) -> Html {
-    let mut links = Vec::new();
-    for range in Series::CHARTS {
-        let current = if range == selected { html!(" aria-current=\"page\"") } else { html!("") };
-        links.push(html!("<a href=\"?range={}\"{}>{}</a>", range, current, range));
-
-        let (bucket_ms, bucket_count) = range.size();
-        if Duration::from_millis(bucket_ms * bucket_count as u64) >= age {
-            break;
-        }
-    }
-    if links.len() > 1 { links.into_iter().collect() } else { Html::default() }
 }
 
 /// Adds a table with each agent's view of the target.

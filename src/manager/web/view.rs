@@ -17,6 +17,7 @@ use crate::base::time_zone::Zone;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus};
 use crate::manager::display::locations::{StateClass, class};
+use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::report::{self, Report, ReportRequest};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends};
@@ -356,6 +357,21 @@ impl View {
     pub fn sites(&self, window: Span) -> Vec<SiteReport> {
         match self.operator {
             Some(_) => self.trends.lock_data().past.sites(window, &Selection::default(), self.now),
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns the history of one visible site within `window`.
+    pub fn site(&self, agent: &AgentStatus, window: Span) -> Option<SiteReport> {
+        self.operator.as_ref()?;
+        let past = &self.trends.lock_data().past;
+        Some(past.site_report(&agent.name, window, &Selection::default(), self.now))
+    }
+
+    /// Returns the quality of a visible site's line in each time bucket of `range`.
+    pub fn line_chart(&self, agent: &AgentStatus, range: Series) -> Vec<QualitySummary> {
+        match self.operator {
+            Some(_) => self.trends.lock_data().past.line_chart(&agent.name, range, self.now),
             None => Vec::new(),
         }
     }

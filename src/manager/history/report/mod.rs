@@ -29,6 +29,7 @@ use self::account::{Accountant, MaintenanceEntry, PartialOutage, PendingAgent, m
 use self::ledger::{Ledger, TimeTotals};
 use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
+use crate::manager::evaluate::site::SiteContext;
 use crate::manager::history::scope::Scope;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
@@ -317,6 +318,28 @@ impl Report {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
     }
+}
+
+/// Returns the history of one agent's site in `window`, which ends now, without reading the records
+/// of other sites. `connections` has what the running manager has observed of each agent.
+pub(crate) fn site_history(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    agent: &Name,
+    window: Span,
+    connections: Vec<(Name, SiteContext)>,
+) -> Result<SiteReport> {
+    let now = window.until;
+    // The built-in agent shows whether a disconnection was the fault of the manager's own line.
+    let built_in =
+        fleet.agents.iter().filter(|agent| agent.is_built_in()).map(|agent| agent.name.clone());
+    let agents = Some(built_in.chain([agent.clone()]).collect());
+    let scope = Scope { agents, ..Scope::new(window, fleet, usize::MAX)? };
+    let mut history: HistoryWindow<ProbeCounts> =
+        HistoryWindow::read(data, fleet, scope, now, |_, _, _, _| {})?;
+    history.update_timelines(now);
+    history.connections.extend(connections);
+    Ok(history.site_report(agent, window, &Selection::default(), now))
 }
 
 /// Returns the outages in `since..until`, newest first.

@@ -9,7 +9,7 @@ use crate::base::text::table::following_table;
 use crate::base::units::{format_count, format_duration, format_latency};
 use crate::manager::board::PARTIAL_OUTAGE_DELAY;
 use crate::manager::evaluate::certificate::short_status;
-use crate::manager::history::sites::newest_outages;
+use crate::manager::history::site_incidents::{address_table, incident_table};
 use crate::model::millis;
 use crate::model::stats::{Ratio, percent};
 
@@ -39,12 +39,12 @@ impl Report {
         out += &self.packet_loss_table();
 
         out += &self.outage_table();
-        out += &self.site_outage_table();
         out += &self.partly_up_table();
         out += &self.partial_outage_table();
         out += &self.maintenance_table();
         out += &self.unobserved_table();
         out += &self.certificate_table();
+        out += &self.site_sections();
 
         for caveat in self.caveats() {
             out += &format!("\n{caveat}\n");
@@ -177,38 +177,49 @@ impl Report {
         following_table(["UNOBSERVED", "LASTED", "WHY", "TARGETS"], rows)
     }
 
-    /// Formats a table of the uptime, outages and packet loss of each site (agent location).
+    /// Formats a table of the uptime and outages of each site, and the quality of its line.
     fn site_table(&self) -> String {
         let mut rows = Vec::new();
         for site in &self.sites {
-            let longest_ms = site.outages.iter().map(|outage| outage.until.0 - outage.from.0).max();
+            let longest_ms = site.outages.iter().map(|outage| span_ms(outage.span())).max();
+            let latency = site.quality.and_then(|quality| quality.latency());
+            let is_unconfirmed = site.quality.is_some_and(|quality| quality.is_unconfirmed());
             rows.push([
                 site.name.to_string(),
                 percent_text(site.uptime.share().hundredths()),
                 format_count(site.outages.len() as u64),
                 or_dash(longest_ms.map(length_text)),
+                or_dash(latency.map(|latency| format_latency(latency.p50_us))),
+                or_dash(latency.and_then(|latency| latency.jitter_us).map(format_latency)),
                 share_text(self.loss_at(&site.name)),
+                if is_unconfirmed { "unconfirmed" } else { "" }.to_string(),
             ]);
         }
-        following_table(["SITE", "UPTIME", "OUTAGES", "LONGEST", "PACKET LOSS"], rows)
+        following_table(
+            ["SITE", "UPTIME", "OUTAGES", "LONGEST", "LATENCY", "JITTER", "PACKET LOSS", ""],
+            rows,
+        )
     }
 
-    /// Formats a table of the outages at all agent locations, newest first.
-    fn site_outage_table(&self) -> String {
-        let mut rows = Vec::new();
-        for (site, outage) in newest_outages(&self.sites) {
-            let mut lasted = length_text(outage.until.0 - outage.from.0);
-            if site.end_of(outage).is_none() {
-                lasted += ", ongoing";
+    /// Formats a section for each site at which something happened. It repeats the period, so that
+    /// it can be copied into a ticket on its own.
+    fn site_sections(&self) -> String {
+        let zone = &self.request.zone;
+        let mut out = String::new();
+        for site in &self.sites {
+            let mut incidents = site.incidents(self.until);
+            if incidents.is_empty() {
+                continue;
             }
-            rows.push([
-                site.name.to_string(),
-                self.local(outage.from).to_string(),
-                lasted,
-                outage.describe(),
-            ]);
+            out += &format!("\nSite {}\n", site.name);
+            for (label, value) in self.site_facts(site) {
+                out += &format!("{label}: {}\n", escape(&value));
+            }
+            incidents.reverse();
+            out += &incident_table(&incidents, zone);
+            out += &address_table(site, usize::MAX, zone);
         }
-        following_table(["SITE OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
+        out
     }
 
     /// Formats a table of packet loss for each target and site (agent location). Sites are listed

@@ -9,7 +9,10 @@ use super::{Report, TargetReport, UnobservedRule};
 use crate::base::text::format_list;
 use crate::base::time_zone::LocalTime;
 use crate::base::units::{format_count, format_duration};
+use crate::manager::display::line::describe_quality;
 use crate::manager::display::locations::strip_connect_prefix;
+use crate::manager::history::site_incidents::summarise;
+use crate::manager::history::sites::SiteReport;
 use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
 
@@ -41,6 +44,22 @@ impl Report {
             name if name == self.local(self.since).zone_label() => period,
             name => format!("{period} ({name})"),
         }
+    }
+
+    /// Returns the labelled facts that introduce the list of a site's incidents. They are meant to
+    /// be understood by the site's internet provider, without the rest of the report.
+    pub(super) fn site_facts(&self, site: &SiteReport) -> Vec<(&'static str, String)> {
+        let mut facts = vec![("Period", self.describe_period())];
+        facts.extend(site.note.clone().map(|note| ("Note", note)));
+        if let [only] = site.address_changes()[..] {
+            facts.extend(only.public.map(|address| ("Public address", address.to_string())));
+            facts.extend(only.provider.map(|address| ("Provider's router", address.to_string())));
+        }
+        facts.extend(
+            site.quality.as_ref().and_then(describe_quality).map(|text| ("Line quality", text)),
+        );
+        facts.push(("Incidents", summarise(&site.incidents(self.until))));
+        facts
     }
 
     /// Returns whether the period is over and all of its results have arrived.

@@ -5,7 +5,8 @@ use super::*;
 use crate::manager::store::replay::tests::made::{
     self, ONE_SEGMENT, called, epoch, goes_on, name, start,
 };
-use crate::model::Id;
+use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, Trace};
+use crate::model::{Id, PathEvidence, PathFault, PathState};
 
 const FLEET: &str = r#"{
     "agents":[{"name":"north-pi","dials_in":true},{"name":"south-pi","dials_in":true}],
@@ -69,5 +70,142 @@ fn only_the_full_page_shows_sites() {
         let page = cached_page(&view, &Query::from_request(&request)).ok().unwrap();
         let html = page.html.clone().into_string();
         assert!(!html.contains("-pi") && !html.contains("host off"), "{html}");
+    }
+}
+
+/// Returns the web interface of a fleet whose northern line was cut 900 seconds ago for 100 seconds,
+/// then replaced by the backup line for 100 seconds, and lost packets from 600 to 480 seconds ago.
+fn after_line_faults(data: &Path) -> Arc<Web> {
+    time::set_wall_at_zero(ago(1_000 * S).0 as i64);
+    let file = data.join("fleet.json");
+    let keys = r#""north-pi","note":"<b>circuit</b> 4711","main_line":["198.51.100.0/24"],"#;
+    files::replace(&file, FLEET.replacen(r#""north-pi","#, keys, 1).as_bytes()).unwrap();
+    Core::assemble(ManagerOptions::of_test(data), None).unwrap().load(&file).unwrap();
+    time::set_wall_at_zero(NOW.0 as i64);
+
+    called(data, Id(7), "north-pi");
+    let mut run = epoch(data, Id(7), 1, Epoch(1), ONE_SEGMENT);
+    run.put(ago(1_000 * S), start());
+    run.put(ago(1_000 * S), goes_on("web", Duration::from_secs(10)));
+
+    let hops = [(1, "192.168.1.1"), (2, "198.51.100.1")]
+        .map(|(hop, address)| Hop { hop, address: address.parse().unwrap() });
+    let trace =
+        Trace { target: None, destination: "203.0.113.10".parse().unwrap(), hops: hops.to_vec() };
+    let cut = PathFault { since: ago(900 * S), evidence: PathEvidence::Networks };
+    for left in (0..=1_000).rev().step_by(10) {
+        let at = ago(left * S);
+        let is_cut = (801..=900).contains(&left);
+        let path = PathState { line: is_cut.then_some(cut), ..PathState::default() };
+        if left == 900 || left == 800 {
+            run.put(at, Body::Path { boot: String::new(), up_ms: 0, path });
+        }
+        let evidence = match left {
+            1_000 | 700 => Some(addresses("198.51.100")),
+            890 => Some(LineEvidence::Trace(trace.clone())),
+            800 => Some(addresses("192.0.2")),
+            540 => Some(quality(3, Some(ago(600 * S)))),
+            480 => Some(quality(1, None)),
+            _ if left % 60 == 0 && !is_cut => Some(quality(0, None)),
+            _ => None,
+        };
+        if let Some(evidence) = evidence {
+            run.put(at, Body::Line { boot: String::new(), up_ms: 0, path, evidence });
+        }
+        run.put(at, result("web", at, true));
+    }
+    made::note(data);
+
+    let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+    core.load(&file).unwrap();
+    Arc::new(Web::new(&core, Trends::of(&core), Access::of_test().into()))
+}
+
+fn addresses(network: &str) -> LineEvidence {
+    let [provider, public] = [1, 2].map(|host| format!("{network}.{host}").parse().ok());
+    LineEvidence::Addresses(LineAddresses { provider, public, lan: None })
+}
+
+fn quality(lost: u64, degraded: Option<Wall>) -> LineEvidence {
+    let latency = Some(LineLatency {
+        min_us: 15_000,
+        p25_us: 17_000,
+        p50_us: 18_000,
+        p75_us: 20_000,
+        max_us: 30_000,
+        jitter_us: Some(2_000),
+    });
+    LineEvidence::Quality(LineQuality {
+        ms: 60 * S,
+        sent: 10,
+        lost,
+        unconfirmed: false,
+        latency,
+        degraded,
+    })
+}
+
+#[test]
+fn the_page_and_the_reports_give_the_same_account_of_a_line() {
+    let _time = time::start(1);
+    let dir = tempfile::tempdir().unwrap();
+    let web = after_line_faults(dir.path());
+    for path in ["/site/north-pi", "/report?since=1h", "/report?since=1h&format=text"] {
+        let document = ask(&web, path);
+        for text in [
+            "; the path ends after hop 2, 198.51.100.1",
+            "path: 1 192.168.1.1, 2 198.51.100.1",
+            "on the backup line",
+            "line degraded: 20% packet loss",
+            "198.51.100.2",
+            "192.0.2.2",
+            "4711",
+        ] {
+            assert!(document.contains(text), "{path} lacks {text}: {document}");
+        }
+        assert_eq!(document.contains("<b>circuit"), path.ends_with("text"), "{path}");
+    }
+
+    let page = ask(&web, "/site/north-pi");
+    for text in
+        ["<rect class=\"down\"", "<rect class=\"muted\"", "50% packet loss</text>", ">18 ms<"]
+    {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+    assert!(ask(&web, "/").contains("href=\"site/north-pi\""));
+    assert!(!ask(&web, "/site/south-pi").contains("198.51"));
+}
+
+#[test]
+fn only_the_operator_gets_the_page_of_a_site() {
+    let _time = time::start(1);
+    let dir = tempfile::tempdir().unwrap();
+    let web = after_line_faults(dir.path());
+    for (grant, site, is_served) in [
+        (Grant::Everything, "north-pi", true),
+        (Grant::Everything, "west-pi", false),
+        (Grant::Public, "north-pi", false),
+        (Grant::Group(name("north")), "north-pi", false),
+    ] {
+        let head = format!("GET /site/{site} HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        let query = Query::from_request(&Request::parse(head.as_bytes()).unwrap());
+        assert_eq!(cached_page(&web.view(&grant), &query).is_ok(), is_served, "{site}");
+    }
+}
+
+#[test]
+fn the_metrics_have_the_uptime_and_addresses_of_a_site() {
+    let _time = time::start(1);
+    let dir = tempfile::tempdir().unwrap();
+    let web = after_line_faults(dir.path());
+    // Just after its start, the manager leaves out all agents.
+    web.core.board().shift_times(-20_000);
+    let metrics = ask(&web, "/metrics/short");
+    for text in [
+        r#"tcpmon_site_uptime_ratio{agent="north-pi",window="24h"} 0.9"#,
+        r#"tcpmon_line_state{agent="north-pi",state="unknown"} 1"#,
+        r#"tcpmon_line_addresses{agent="north-pi",provider="198.51.100.1",public_address="198.51.100.2"} 1"#,
+    ] {
+        assert!(metrics.contains(text), "{text}: {metrics}");
     }
 }

@@ -1,10 +1,9 @@
 //! The lists at the end of the HTML report. Each is in chronological order.
 
-use super::{LATE_MARK, length_html, length_or, percent_html, section};
+use super::{LATE_MARK, length_html, length_or, section};
 use crate::base::html::{Html, element, html};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::wording::{describe_failure, span_ms};
-use crate::manager::history::sites::newest_outages;
 use crate::model::Wall;
 
 impl Report {
@@ -13,10 +12,10 @@ impl Report {
     pub(super) fn lists_html(&self) -> Html {
         [
             self.outages_html(),
-            self.site_outages_html(),
             self.partial_outages_html(),
             self.maintenance_html(),
             self.unobserved_html(),
+            self.sites_html(),
         ]
         .into_iter()
         .collect()
@@ -45,31 +44,6 @@ impl Report {
         let has_notes = rows.iter().any(|[.., notes]| !notes.is_empty());
         let last_title = if has_notes { "Cause" } else { "" };
         list("Outages", html!(""), ["Start", "Length", "Target", last_title], &rows)
-    }
-
-    /// Formats the section that lists the outages of sites (agent locations), oldest first, with
-    /// the uptime of each affected site. Empty if there are no such outages.
-    fn site_outages_html(&self) -> Html {
-        let mut rows = Vec::new();
-        for (site, outage) in newest_outages(&self.sites).into_iter().rev() {
-            let mut notes = vec![Html::text(outage.describe())];
-            if site.end_of(outage).is_none() {
-                notes.push(Html::text(ONGOING));
-            }
-            let length = length_html(span_ms(outage.span()));
-            rows.push([
-                self.time_html(outage.from),
-                length,
-                Html::text(&site.name),
-                Html::join(notes, "; "),
-            ]);
-        }
-
-        let affected = self.sites.iter().filter(|site| !site.outages.is_empty());
-        let uptimes =
-            affected.map(|site| html!("{} {}", site.name, percent_html(site.uptime.share())));
-        let intro = html!("Uptime of the affected sites: {}.", Html::join(uptimes, ", "));
-        list("Site outages", intro, ["Start", "Length", "Site", "Cause"], &rows)
     }
 
     fn partial_outages_html(&self) -> Html {
@@ -128,7 +102,7 @@ impl Report {
 
     /// Formats a time as `Tue 3 Nov 14:02:10 CET`. The year is added if the period spans several
     /// years.
-    fn time_html(&self, at: Wall) -> Html {
+    pub(super) fn time_html(&self, at: Wall) -> Html {
         let time = self.local(at);
         let date = time.date();
         let [first, last] = [self.since, self.until.offset_by(-1)].map(|at| self.local(at).date());

@@ -4,6 +4,7 @@
 //! details, such as outages. It contains no script and loads nothing.
 
 mod lists;
+mod sites;
 mod strip;
 
 use std::collections::BTreeMap;

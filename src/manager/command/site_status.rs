@@ -1,0 +1,90 @@
+//! `tcpmon-manager status agent:NAME`: the state of one site and its line, and what happened there
+//! recently.
+
+use std::time::Duration;
+
+use crate::base::error::{Error, Result};
+use crate::base::text::{escape, format_list};
+use crate::base::units::format_age;
+use crate::manager::board::{AgentStatus, Snapshot};
+use crate::manager::display::line::{describe_quality, line_facts, line_hints};
+use crate::manager::history::report::site_history;
+use crate::manager::history::site_incidents::{address_table, incident_table};
+use crate::manager::runtime::Core;
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+
+/// The prefix of an argument that names an agent.
+pub(super) const AGENT: &str = "agent:";
+/// How far back incidents are listed. They are read from the stored records on each request.
+const RECENT: Duration = Duration::from_secs(24 * 3600);
+/// Maximum number of incidents, and of addresses, that are listed.
+const LISTED_MAX: usize = 10;
+
+/// Formats the status of the agent called `name`.
+///
+/// # Errors
+///
+/// Fails if there is no such agent, or if its history can't be read.
+pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Result<String> {
+    let Some(agent) = snapshot.agents.iter().find(|agent| agent.name.as_str() == name) else {
+        if snapshot.invited.iter().any(|(invited, _)| invited.as_str() == name) {
+            return Ok(format!("agent {name} is invited, but has not joined yet\n"));
+        }
+        let names: Vec<&str> = snapshot.agents.iter().map(|agent| agent.name.as_str()).collect();
+        let known =
+            if names.is_empty() { "none".to_string() } else { format_list(&names, LISTED_MAX) };
+        return Err(Error::new(format!(
+            "no agent is named {}; the fleet has {known}",
+            escape(name)
+        )));
+    };
+
+    let now = snapshot.now;
+    let window = Span { from: now.before(RECENT), until: now };
+    let site =
+        site_history(core.data(), &core.fleet(), &agent.name, window, core.site_contexts(now))?;
+    let mut incidents = site.incidents(now);
+    incidents.reverse();
+    let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
+
+    let mut out = current_state(agent, now);
+    out += &incident_table(listed, &snapshot.zone);
+    out += &address_table(&site, LISTED_MAX, &snapshot.zone);
+    if incidents.is_empty() {
+        out += "\nThere was no incident in the last 24 hours.\n";
+    } else if !omitted.is_empty() {
+        out += &format!(
+            "\nThere were {} more in the last 24 hours; `tcpmon-manager report` lists them all.\n",
+            omitted.len()
+        );
+    }
+    Ok(out)
+}
+
+fn current_state(agent: &AgentStatus, now: Wall) -> String {
+    let mut connection = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
+    connection.extend(agent.notes(now));
+    let mut line = agent.line.state.to_string();
+    if let Some(since) = agent.line.since {
+        line += &format!(" for {}", format_age(now.since(since)));
+    }
+    if agent.line.is_backup == Some(true) {
+        line += ", on the backup line";
+    }
+
+    let mut facts =
+        vec![("Agent", format!("{}: {}", agent.name, connection.join(", "))), ("Line", line)];
+    facts.extend(describe_quality(&agent.line.quality).map(|quality| ("Quality", quality)));
+    facts.extend(line_facts(agent));
+
+    let width = facts.iter().map(|(label, _)| label.len()).max().unwrap_or_default();
+    let mut out = String::new();
+    for (label, value) in facts {
+        out += &format!("{label:width$}  {}\n", escape(&value));
+    }
+    for hint in line_hints(agent) {
+        out += &format!("\n{hint}\n");
+    }
+    out
+}

@@ -1,0 +1,284 @@
+//! Lists what happened at a site: its outages, the periods in which its line was degraded or
+//! replaced by the backup line, and the changes of its addresses.
+//!
+//! The terminal, the site's page and the report all show these lists.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::sites::SiteReport;
+use crate::base::text::table::following_table;
+use crate::base::time_zone::Zone;
+use crate::base::units::{format_count, format_incident_length};
+use crate::manager::evaluate::site::{
+    ONGOING, SiteCause, SiteOutage, describe_evidence, describe_trace,
+};
+use crate::model::Wall;
+use crate::model::line::Hop;
+use crate::model::maintenance::Span;
+use crate::model::stats::Ratio;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IncidentKind {
+    Outage(SiteOutage),
+    /// The line lost this share of its packets.
+    Degraded(Ratio),
+    Backup,
+}
+
+impl IncidentKind {
+    /// Returns a label of a few words, such as `line down`.
+    pub fn label(self) -> &'static str {
+        match self {
+            IncidentKind::Outage(outage) => match outage.cause {
+                SiteCause::Host => "host off",
+                SiteCause::Agent => "agent stopped",
+                SiteCause::Lan => "LAN down",
+                SiteCause::Line => "line down",
+                SiteCause::Unknown => "no contact",
+            },
+            IncidentKind::Degraded(_) => "line degraded",
+            IncidentKind::Backup => "on the backup line",
+        }
+    }
+}
+
+/// A period in which something was wrong at a site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SiteIncident<'s> {
+    pub kind: IncidentKind,
+    pub from: Wall,
+    /// `None` if the incident was ongoing at the end of the period.
+    pub until: Option<Wall>,
+    /// The length within the period.
+    pub length: Duration,
+    pub trace: &'s [Hop],
+}
+
+impl SiteIncident<'_> {
+    /// Describes the incident with its evidence, as in
+    /// `line down: the router answered, the provider did not; the path ends after hop 1, 192.168.1.1`.
+    pub fn describe(&self) -> String {
+        let mut evidence = Vec::new();
+        match self.kind {
+            IncidentKind::Outage(outage) => {
+                evidence.extend(outage.evidence.map(|seen| describe_evidence(seen).to_string()));
+                evidence.extend(describe_trace(self.trace));
+            }
+            IncidentKind::Degraded(loss) => {
+                evidence.extend(loss.short_percent().map(|share| format!("{share} packet loss")));
+            }
+            IncidentKind::Backup => {}
+        }
+        if evidence.is_empty() {
+            return self.kind.label().to_string();
+        }
+        format!("{}: {}", self.kind.label(), evidence.join("; "))
+    }
+
+    /// Lists the hops that replied, as in `path: 1 192.168.1.1, 2 198.51.100.1`. Returns `None` if
+    /// [`SiteIncident::describe`] already names them all.
+    pub fn describe_path(&self) -> Option<String> {
+        let described = usize::from(matches!(self.kind, IncidentKind::Outage(_)));
+        if self.trace.len() <= described {
+            return None;
+        }
+        let hops: Vec<String> =
+            self.trace.iter().map(|Hop { hop, address }| format!("{hop} {address}")).collect();
+        Some(format!("path: {}", hops.join(", ")))
+    }
+}
+
+/// The addresses that a site had from some time on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct AddressChange {
+    pub at: Wall,
+    pub public: Option<IpAddr>,
+    pub provider: Option<IpAddr>,
+}
+
+impl SiteReport {
+    /// Returns the incidents, oldest first. `end` is the end of the report's period.
+    pub fn incidents(&self, end: Wall) -> Vec<SiteIncident<'_>> {
+        let mut incidents = Vec::new();
+        for outage in &self.outages {
+            incidents.push(SiteIncident {
+                kind: IncidentKind::Outage(*outage),
+                from: outage.from,
+                until: self.end_of(outage),
+                length: outage.until.since(outage.from),
+                trace: self.trace(outage.span()),
+            });
+        }
+        for &span in &self.degraded {
+            let kind = IncidentKind::Degraded(self.loss_during(span));
+            incidents.push(SiteIncident { trace: self.trace(span), ..period(kind, span, end) });
+        }
+        incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
+        incidents.sort_by_key(|incident| incident.from);
+        incidents
+    }
+
+    /// Returns the first known addresses of the period and each change of them, oldest first. An
+    /// address that merely became known is not a change.
+    pub fn address_changes(&self) -> Vec<AddressChange> {
+        let mut changes: Vec<AddressChange> = Vec::new();
+        for &(at, addresses) in &self.addresses {
+            let change =
+                AddressChange { at, public: addresses.public, provider: addresses.provider };
+            if change.public.is_none() && change.provider.is_none() {
+                continue;
+            }
+            match changes.last_mut() {
+                Some(last)
+                    if agrees(last.public, change.public)
+                        && agrees(last.provider, change.provider) =>
+                {
+                    *last = AddressChange { at: last.at, ..change };
+                }
+                _ => changes.push(change),
+            }
+        }
+        changes
+    }
+}
+
+fn period<'s>(kind: IncidentKind, span: Span, end: Wall) -> SiteIncident<'s> {
+    SiteIncident {
+        kind,
+        from: span.from,
+        until: (span.until < ONGOING).then_some(span.until),
+        length: span.until.min(end).since(span.from),
+        trace: &[],
+    }
+}
+
+fn agrees(earlier: Option<IpAddr>, later: Option<IpAddr>) -> bool {
+    earlier.is_none() || earlier == later
+}
+
+/// Gives the number and total length of each kind of incident, as in
+/// `line down 3 times (4m10s); host off once (2m)`.
+pub(crate) fn summarise(incidents: &[SiteIncident<'_>]) -> String {
+    let mut totals: BTreeMap<&str, (u64, Duration)> = BTreeMap::new();
+    for incident in incidents {
+        let (count, length) = totals.entry(incident.kind.label()).or_default();
+        *count += 1;
+        *length += incident.length;
+    }
+    let mut totals = Vec::from_iter(totals);
+    totals.sort_by_key(|(_, (count, _))| Reverse(*count));
+
+    let mut parts = Vec::new();
+    for (label, (count, length)) in totals {
+        let times =
+            if count == 1 { "once".to_string() } else { format!("{} times", format_count(count)) };
+        parts.push(format!("{label} {times} ({})", format_incident_length(length)));
+    }
+    parts.join("; ")
+}
+
+/// Formats a plain-text table of `incidents`, or nothing if there are none.
+pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone) -> String {
+    let mut rows = Vec::new();
+    for incident in incidents {
+        let began = zone.local(incident.from);
+        let ended =
+            incident.until.map_or("ongoing".to_string(), |until| zone.local(until).compact());
+        rows.push([
+            began.compact(),
+            ended,
+            format_incident_length(incident.length),
+            incident.describe(),
+        ]);
+        rows.extend(
+            incident
+                .describe_path()
+                .map(|path| [String::new(), String::new(), String::new(), path]),
+        );
+    }
+    following_table([&format!("BEGAN ({zone})"), "ENDED", "LASTED", "WHAT"], rows)
+}
+
+/// Formats a plain-text table of a site's latest `count_max` addresses, newest first, or nothing if
+/// they never changed.
+pub(crate) fn address_table(site: &SiteReport, count_max: usize, zone: &Zone) -> String {
+    let changes = site.address_changes();
+    if changes.len() < 2 {
+        return String::new();
+    }
+    let mut rows = Vec::new();
+    for change in changes.iter().rev().take(count_max) {
+        rows.push([
+            zone.local(change.at).compact(),
+            address_text(change.public),
+            address_text(change.provider),
+        ]);
+    }
+    following_table([&format!("SINCE ({zone})"), "PUBLIC ADDRESS", "PROVIDER'S ROUTER"], rows)
+}
+
+/// Returns the address, or a dash if it is unknown.
+pub(crate) fn address_text(address: Option<IpAddr>) -> String {
+    address.map_or("-".to_string(), |address| address.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::evaluate::site::SiteTimeline;
+    use crate::model::line::LineAddresses;
+
+    fn site(timeline: &SiteTimeline) -> SiteReport {
+        SiteReport::new(
+            "attic".parse().unwrap(),
+            timeline,
+            Span { from: Wall(0), until: Wall(900_000) },
+        )
+    }
+
+    #[test]
+    fn incidents_are_counted_by_kind_up_to_the_end_of_the_period() {
+        let outage = |from, until| SiteOutage {
+            from: Wall(from),
+            until: Wall(until),
+            cause: SiteCause::Line,
+            evidence: None,
+        };
+        let site = site(&SiteTimeline {
+            outages: vec![outage(100_000, 145_000), outage(300_000, 345_000)],
+            backup: vec![Span { from: Wall(780_000), until: ONGOING }],
+            ..SiteTimeline::default()
+        });
+        let incidents = site.incidents(Wall(900_000));
+        assert_eq!(
+            summarise(&incidents),
+            "line down 2 times (1m30s); on the backup line once (2m)"
+        );
+        assert_eq!(incidents[2].until, None);
+    }
+
+    #[test]
+    fn an_address_that_becomes_known_is_not_a_change() {
+        let mut site = site(&SiteTimeline::default());
+        for (at, public, provider) in [
+            (1, "", ""),
+            (2, "192.0.2.2", ""),
+            (3, "192.0.2.2", "192.0.2.1"),
+            (4, "192.0.2.3", "192.0.2.1"),
+        ] {
+            let addresses = LineAddresses {
+                provider: provider.parse().ok(),
+                public: public.parse().ok(),
+                lan: None,
+            };
+            site.addresses.push((Wall(at), addresses));
+        }
+        let changes = site.address_changes();
+        let listed: Vec<_> =
+            changes.iter().map(|change| (change.at.0, address_text(change.provider))).collect();
+        assert_eq!(listed, [(2, "192.0.2.1".to_string()), (4, "192.0.2.1".to_string())]);
+    }
+}

@@ -1,0 +1,212 @@
+//! The axes that the charts of targets and of sites share.
+//!
+//! A plot is stretched to the width of the page. One horizontal unit is one time bucket, and one
+//! vertical unit is one pixel.
+
+use std::time::Duration;
+
+use crate::base::html::{Html, html};
+use crate::base::time_zone::{LocalTime, Zone};
+use crate::model::Wall;
+use crate::model::stats::charts::Series;
+
+/// The height of the latency plot, in pixels.
+pub const HEIGHT: u64 = 180;
+/// Number of grid steps on the latency axis.
+const GRID_STEPS: u64 = 3;
+const TIME_LABELS_MAX: u64 = 7;
+
+/// The horizontal axis.
+pub struct TimeAxis {
+    pub range: Series,
+    from: Wall,
+    until: Wall,
+    pub bucket_ms: u64,
+    /// Number of time buckets that the chart shows.
+    pub width: u64,
+    /// Number of time buckets that are left out at the start of the range, because they precede the
+    /// recorded history.
+    skipped: usize,
+}
+
+impl TimeAxis {
+    /// Creates an axis that covers the completed time buckets of `range`. Buckets before `since`,
+    /// the start of the recorded history, are omitted. If no completed buckets remain, the axis
+    /// covers the current bucket.
+    pub fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
+        let (bucket_ms, bucket_count) = range.size();
+        let completed = bucket_count as u64 - 1;
+        let start = range.begins(now);
+        let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed);
+        let width = (completed - skipped).max(1);
+        let from = start.after(Duration::from_millis(skipped * bucket_ms));
+        let until = Wall(from.0 + width * bucket_ms);
+        TimeAxis { range, from, until, bucket_ms, width, skipped: skipped as usize }
+    }
+
+    /// Reduces `buckets`, which cover the whole range, to those on the axis. The current bucket is
+    /// left out, so that a chart changes at most once per bucket.
+    pub fn clip<T>(&self, buckets: &mut Vec<T>) {
+        buckets.pop();
+        buckets.drain(..buckets.len().min(self.skipped));
+    }
+
+    /// Returns the x coordinate of `at`, measured in time buckets. The middle of the first bucket
+    /// is at 0, the middle of the second at 1, and so on.
+    fn x(&self, at: Wall) -> f64 {
+        let offset_ms = at.clamp(self.from, self.until).0 - self.from.0;
+        offset_ms as f64 / self.bucket_ms as f64 - 0.5
+    }
+
+    /// Draws a period as a band of the given CSS class, or nothing if it is outside the chart.
+    pub fn band(&self, from: Wall, until: Option<Wall>, class: &str, height: u64) -> Html {
+        let left = self.x(from);
+        let right = self.x(until.unwrap_or(self.until));
+        if right <= self.x(self.from) || left >= self.x(self.until) {
+            return Html::default();
+        }
+        // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
+        let width = (right - left).max(self.width as f64 / 600.0);
+        html!(
+            "<rect class=\"{}\" x=\"{}\" width=\"{}\" height=\"{}\"/>",
+            class,
+            format_args!("{left:.2}"),
+            format_args!("{width:.2}"),
+            height
+        )
+    }
+
+    /// Draws the labels at round local times, with their baseline at `y`.
+    pub fn labels(&self, zone: &Zone, y: u64) -> Html {
+        let span_ms = self.until.0 - self.from.0;
+        let (step_ms, format) = time_step(span_ms);
+        // Leave a margin on the left, so that the first label isn't clipped.
+        let earliest = Wall(self.from.0 + span_ms / 50);
+        let [first, last] =
+            [earliest, self.until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
+
+        let mut out = Html::default();
+        for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
+            let at = zone.to_utc(Wall(step * step_ms));
+            if at < earliest {
+                // Skip a label that would lie in the left margin or before the start of the axis. This
+                // can happen when clocks go back: the label's local time then occurs twice, and
+                // `to_utc` returns the first occurrence.
+                continue;
+            }
+            let x = (at.0 - self.from.0) as f64 * 100.0 / span_ms as f64;
+            // Mark every second label, so that the style sheet can hide it on narrow screens.
+            let class = if index % 2 == 1 { html!(" class=\"o\"") } else { html!("") };
+            out += html!(
+                "<text{} x=\"{}%\" y=\"{}\" text-anchor=\"middle\">{}</text>",
+                class,
+                format_args!("{x:.1}"),
+                y,
+                format.label(zone.local(at))
+            );
+        }
+        out
+    }
+}
+
+/// The vertical axis.
+pub struct LatencyAxis {
+    step_us: u64,
+    /// Whether any probe has succeeded. If not, the axis has no labels.
+    has_data: bool,
+}
+
+impl LatencyAxis {
+    pub fn new(max_us: u64) -> LatencyAxis {
+        LatencyAxis { step_us: grid_step(max_us), has_data: max_us > 0 }
+    }
+
+    pub fn y(&self, us: u64) -> u64 {
+        HEIGHT.saturating_sub(us * HEIGHT / (GRID_STEPS * self.step_us))
+    }
+
+    /// Formats the latency at a grid line, in milliseconds.
+    pub fn label(&self, grid_line: u64, suffix: &str) -> String {
+        if !self.has_data {
+            return String::new();
+        }
+        format!("{}{suffix}", (grid_line * self.step_us) as f64 / 1e3)
+    }
+}
+
+/// The format of a label on the time axis.
+#[derive(Clone, Copy)]
+enum TimeFormat {
+    Clock,
+    Weekday,
+    Date,
+}
+
+impl TimeFormat {
+    fn label(self, time: LocalTime<'_>) -> String {
+        match self {
+            TimeFormat::Clock => time.minute(),
+            TimeFormat::Weekday => time.date().weekday().to_string(),
+            TimeFormat::Date => time.date().day_and_month(),
+        }
+    }
+}
+
+/// Chooses the time between labels, in milliseconds, and their format.
+fn time_step(span_ms: u64) -> (u64, TimeFormat) {
+    const MINUTE_MS: u64 = 60_000;
+    const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
+
+    for minutes in [1, 2, 5, 10, 30, 60, 240] {
+        if span_ms < TIME_LABELS_MAX * minutes * MINUTE_MS {
+            return (minutes * MINUTE_MS, TimeFormat::Clock);
+        }
+    }
+    if span_ms < TIME_LABELS_MAX * DAY_MS {
+        return (DAY_MS, TimeFormat::Weekday);
+    }
+    (5 * DAY_MS, TimeFormat::Date)
+}
+
+/// Returns the grid spacing in microseconds: the smallest of 10, 20, 50, 100 and so on that makes
+/// the latency axis reach at least `max_us`.
+fn grid_step(max_us: u64) -> u64 {
+    let mut power_of_ten = 10;
+    loop {
+        for step in [power_of_ten, 2 * power_of_ten, 5 * power_of_ten] {
+            if GRID_STEPS * step >= max_us {
+                return step;
+            }
+        }
+        power_of_ten *= 10;
+    }
+}
+
+/// Formats the links that switch a chart's time range, from the shortest range up to the first one
+/// that covers the whole history, which is `age` long. Returns nothing if there would be only one.
+pub fn range_links(selected: Series, age: Duration) -> Html {
+    let mut links = Vec::new();
+    for range in Series::CHARTS {
+        let current = if range == selected { html!(" aria-current=\"page\"") } else { html!("") };
+        links.push(html!("<a href=\"?range={}\"{}>{}</a>", range, current, range));
+
+        let (bucket_ms, bucket_count) = range.size();
+        if Duration::from_millis(bucket_ms * bucket_count as u64) >= age {
+            break;
+        }
+    }
+    if links.len() > 1 { links.into_iter().collect() } else { Html::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_grid_has_round_steps() {
+        assert_eq!(
+            [0, 90, 3000, 3001, 6001, 90_000].map(grid_step),
+            [10, 50, 1000, 2000, 5000, 50_000]
+        );
+    }
+}

@@ -1,0 +1,198 @@
+//! The SVG chart of a site's line: its median latency with the spread around it, and below that its
+//! packet loss, on one time axis. Bands mark outages and the time on the backup line.
+
+use std::ops::Range;
+
+use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis};
+use super::components::format_ms;
+use crate::base::html::{Html, html};
+use crate::base::time_zone::Zone;
+use crate::manager::evaluate::site::QualitySummary;
+use crate::manager::history::site_incidents::{IncidentKind, SiteIncident};
+use crate::model::line::LineLatency;
+
+/// The y coordinates of the top and the bottom of the lane that shows packet loss.
+const LOSS_TOP: u64 = HEIGHT + 28;
+const LOSS_BOTTOM: u64 = LOSS_TOP + 48;
+/// The y coordinate of the labels on the time axis.
+const TIME_LABELS_Y: u64 = LOSS_BOTTOM + 22;
+/// The possible upper ends of the loss axis, in percent.
+const LOSS_SCALES: [u64; 4] = [10, 20, 50, 100];
+/// Minimum height of a loss bar in pixels, so that a single lost packet is visible.
+const LOSS_HEIGHT_MIN: u64 = 2;
+/// How many times the highest upper quartile the latency axis covers at most. Slower pings are cut
+/// off, so that a single one can't flatten the rest of the chart.
+const SPIKE_FACTOR: u64 = 2;
+
+/// Draws the chart and its legend. `buckets` has the quality in each bucket of `time_axis`.
+pub fn render(
+    time_axis: &TimeAxis,
+    buckets: &[QualitySummary],
+    incidents: &[SiteIncident<'_>],
+    zone: &Zone,
+) -> Html {
+    let latencies: Vec<Option<LineLatency>> = buckets.iter().map(QualitySummary::latency).collect();
+    let axis = LatencyAxis::new(highest_latency(&latencies));
+    let loss_scale = loss_scale(buckets);
+    let unconfirmed_loss = loss_bars(buckets, loss_scale, QualitySummary::is_unconfirmed);
+
+    let mut outage_bands = Html::default();
+    let mut backup_bands = Html::default();
+    for SiteIncident { kind, from, until, .. } in incidents {
+        match kind {
+            IncidentKind::Outage(_) => {
+                outage_bands += time_axis.band(*from, *until, "down", LOSS_BOTTOM)
+            }
+            IncidentKind::Backup => {
+                backup_bands += time_axis.band(*from, *until, "muted", LOSS_BOTTOM)
+            }
+            IncidentKind::Degraded(_) => {}
+        }
+    }
+
+    let mut legend = Html::default();
+    for (class, text, is_shown) in [
+        ("a0", "median", true),
+        ("a0 h", "middle half", true),
+        ("a0 j", "fastest to slowest", true),
+        ("ls", "packet loss", true),
+        ("unreachable", "unconfirmed loss", !unconfirmed_loss.is_empty()),
+        ("down", "outage", !outage_bands.is_empty()),
+        ("muted", "backup line", !backup_bands.is_empty()),
+    ] {
+        if is_shown {
+            legend += html!("<li><i class=\"{}\"></i>{}</li>", class, text);
+        }
+    }
+
+    let mut labels = time_axis.labels(zone, TIME_LABELS_Y);
+    if let Some(last) = latencies.iter().flatten().next_back() {
+        labels += html!(
+            "<text class=\"a0\" x=\"100%\" dx=\"8\" y=\"{}\">{} ms</text>",
+            axis.y(last.p50_us) + 4,
+            format_ms(Some(last.p50_us))
+        );
+    }
+    let chart = html!(
+        include_str!("line_chart.svg"),
+        range = time_axis.range,
+        width = time_axis.width,
+        height = LOSS_BOTTOM + 1,
+        bands = backup_bands + outage_bands,
+        extremes = columns(&latencies, |latency| axis.y(latency.max_us)..axis.y(latency.min_us)),
+        quartiles = columns(&latencies, |latency| axis.y(latency.p75_us)..axis.y(latency.p25_us)),
+        median = steps(&latencies, |latency| axis.y(latency.p50_us)),
+        low = axis.label(1, ""),
+        middle = axis.label(2, ""),
+        high = axis.label(3, " ms"),
+        loss = loss_bars(buckets, loss_scale, |bucket| !bucket.is_unconfirmed()),
+        unconfirmed_loss = unconfirmed_loss,
+        loss_top = LOSS_TOP,
+        loss_bottom = LOSS_BOTTOM,
+        loss_label_y = LOSS_TOP - 5,
+        loss_scale = loss_scale,
+        labels = labels,
+    );
+    chart + html!("<ul class=\"key\">{}</ul>", legend)
+}
+
+fn highest_latency(latencies: &[Option<LineLatency>]) -> u64 {
+    let measured = latencies.iter().flatten();
+    let slowest_us = measured.clone().map(|latency| latency.max_us).max().unwrap_or_default();
+    let quartile_us = measured.map(|latency| latency.p75_us).max().unwrap_or_default();
+    slowest_us.min(quartile_us * SPIKE_FACTOR)
+}
+
+/// Returns the smallest of [`LOSS_SCALES`] that covers the loss in every bucket.
+fn loss_scale(buckets: &[QualitySummary]) -> u64 {
+    let highest = buckets.iter().filter_map(|bucket| bucket.loss().hundredths()).max();
+    LOSS_SCALES.into_iter().find(|percent| Some(percent * 100) >= highest).unwrap_or(100)
+}
+
+/// Builds an SVG path with a bar for each selected bucket that lost packets.
+fn loss_bars(
+    buckets: &[QualitySummary],
+    scale_percent: u64,
+    is_selected: impl Fn(&QualitySummary) -> bool,
+) -> String {
+    let mut data = String::new();
+    for (x, bucket) in buckets.iter().enumerate() {
+        let loss = bucket.loss();
+        if loss.0 > 0 && is_selected(bucket) {
+            let height = loss.hundredths().unwrap_or_default() * (LOSS_BOTTOM - LOSS_TOP)
+                / (scale_percent * 100);
+            data += &column(x, LOSS_BOTTOM - height.max(LOSS_HEIGHT_MIN)..LOSS_BOTTOM);
+        }
+    }
+    data
+}
+
+/// Builds an SVG path that fills a range of y coordinates in each measured bucket.
+fn columns(
+    latencies: &[Option<LineLatency>],
+    to_range: impl Fn(&LineLatency) -> Range<u64>,
+) -> String {
+    let mut data = String::new();
+    for (x, latency) in latencies.iter().enumerate() {
+        if let Some(range) = latency.as_ref().map(&to_range).filter(|range| !range.is_empty()) {
+            data += &column(x, range);
+        }
+    }
+    data
+}
+
+fn column(x: usize, y: Range<u64>) -> String {
+    format!("M{} {}h1V{}h-1z", x as f64 - 0.5, y.start, y.end)
+}
+
+/// Builds an SVG path with a step for each bucket, and a gap wherever nothing was measured.
+fn steps(latencies: &[Option<LineLatency>], to_y: impl Fn(&LineLatency) -> u64) -> String {
+    let mut data = String::new();
+    for (x, latency) in latencies.iter().enumerate() {
+        let Some(y) = latency.as_ref().map(&to_y) else { continue };
+        let is_connected = x > 0 && latencies[x - 1].is_some();
+        data +=
+            &if is_connected { format!("V{y}h1") } else { format!("M{} {y}h1", x as f64 - 0.5) };
+    }
+    data
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::line::LineQuality;
+
+    fn latency(p50_us: u64, max_us: u64) -> Option<LineLatency> {
+        Some(LineLatency { p50_us, p75_us: p50_us, max_us, ..LineLatency::default() })
+    }
+
+    fn bucket(lost: u64, sent: u64, unconfirmed: bool) -> QualitySummary {
+        let mut summary = QualitySummary::default();
+        summary.add(&LineQuality { ms: 60_000, sent, lost, unconfirmed, ..LineQuality::default() });
+        summary
+    }
+
+    #[test]
+    fn the_median_has_a_gap_where_nothing_was_measured() {
+        let latencies = [latency(10, 10), latency(30, 30), None, latency(20, 20)];
+        assert_eq!(steps(&latencies, |latency| latency.p50_us), "M-0.5 10h1V30h1M2.5 20h1");
+    }
+
+    #[test]
+    fn one_slow_ping_does_not_flatten_the_chart() {
+        assert_eq!(highest_latency(&[latency(20, 25), latency(20, 900)]), 40);
+        assert_eq!(highest_latency(&[latency(20, 25), latency(800, 900)]), 900);
+    }
+
+    #[test]
+    fn every_loss_is_visible_and_unconfirmed_loss_is_kept_apart() {
+        let buckets = [bucket(0, 100, false), bucket(1, 1000, false), bucket(25, 100, true)];
+        assert_eq!(loss_scale(&buckets[..2]), 10);
+        assert_eq!(loss_scale(&buckets), 50);
+        assert_eq!(
+            loss_bars(&buckets, 50, |bucket| !bucket.is_unconfirmed()),
+            "M0.5 254h1V256h-1z"
+        );
+        assert_eq!(loss_bars(&buckets, 50, QualitySummary::is_unconfirmed), "M1.5 232h1V256h-1z");
+    }
+}

@@ -1,0 +1,205 @@
+//! The page of a site: the state and quality of its line, its incidents and its addresses.
+
+use std::time::Duration;
+
+use super::chart_axes::{TimeAxis, range_links};
+use super::components::{
+    format_elapsed, format_elapsed_coarse, format_ms, format_uptime, format_window, latency_tile,
+    list_item, list_or_message, tile, time_element,
+};
+use super::page::Page;
+use super::query::Query;
+use super::status_page::HOUR;
+use super::{Result, View, line_chart, not_found};
+use crate::base::html::{Html, element, html};
+use crate::manager::board::AgentStatus;
+use crate::manager::display::line::{line_class, line_facts, line_hints};
+use crate::manager::display::locations::StateClass;
+use crate::manager::evaluate::site::LineState;
+use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
+use crate::manager::history::sites::SiteReport;
+use crate::model::maintenance::Span;
+use crate::model::stats::charts::Series;
+
+const DAY: Duration = Duration::from_secs(86_400);
+/// The number of days that the page covers.
+const DAYS: u32 = 30;
+const INCIDENTS_MAX: usize = 20;
+const ADDRESSES_MAX: usize = 10;
+
+/// Renders the page of the site whose agent is called `name`.
+///
+/// # Errors
+///
+/// Fails with status 404 if the view has no such agent.
+pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
+    let agent =
+        view.agents.iter().find(|agent| agent.name.as_str() == name).ok_or_else(not_found)?;
+    let site = last_days(view, agent, DAYS)?;
+    let incidents = site.incidents(view.now);
+    let since = site.since.unwrap_or(view.now);
+    let age = view.now.since(since);
+
+    let mut page = Page::default();
+    add_verdict(&mut page, view, agent);
+    page.add_live_element(
+        "n",
+        "card n",
+        "ul",
+        &statistics(view, agent, age)?.map(|tile| ("li", tile)),
+    );
+
+    let range = query.range.unwrap_or_else(|| default_range(view, &incidents, age));
+    let time_axis = TimeAxis::new(range, since, view.now);
+    let mut buckets = view.line_chart(agent, range);
+    time_axis.clip(&mut buckets);
+    let caption = html!(
+        "<h2>Latency and packet loss</h2><nav aria-label=\"Range\">{}</nav>",
+        range_links(range, age)
+    );
+    let chart = line_chart::render(&time_axis, &buckets, &incidents, &view.zone);
+    page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
+
+    let list = incident_list(view, &incidents, age);
+    page.add_live_element("o", "q", "section", &[("h2", html!("Incidents")), ("section", list)]);
+
+    let mut facts = Html::default();
+    for (label, value) in line_facts(agent) {
+        facts += element("dt", label) + element("dd", value);
+    }
+    page.add_live_element("d", "q", "section", &[("dl", facts + address_history(view, &site))]);
+    Ok(page)
+}
+
+fn last_days(view: &View, agent: &AgentStatus, days: u32) -> Result<SiteReport> {
+    view.site(agent, Span { from: view.now.before(DAY * days), until: view.now })
+        .ok_or_else(not_found)
+}
+
+/// Adds the banner with the state of the line, how long it has lasted, and the agent's problems.
+fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
+    let name = &agent.name;
+    let heading = match agent.line.state {
+        LineState::Unknown if !agent.is_connected() => html!("{} is disconnected", name),
+        LineState::Unknown => html!("The line of {} is not being measured", name),
+        LineState::Up if agent.line.is_backup == Some(true) => {
+            html!("{} is on its backup line", name)
+        }
+        state => html!("The line of {} is {}", name, state),
+    };
+
+    let mut parts = Vec::new();
+    parts.extend(
+        agent
+            .line
+            .since
+            .map(|since| format!("For {}", format_elapsed_coarse(view.now.since(since)))),
+    );
+    parts.extend(agent.notes(view.now));
+    parts.extend(line_hints(agent).into_iter().map(str::to_string));
+    page.add_verdict(
+        line_class(agent),
+        heading,
+        ("p", Html::default()),
+        element("p", parts.join(" · ")),
+    );
+}
+
+/// Formats five tiles: the site's uptime over the last day, week and month, and the line's current
+/// latency and loss. An uptime tile is empty if it would cover the same period as the previous one.
+fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> Result<[Html; 5]> {
+    let mut tiles: [Html; 5] = Default::default();
+    let mut previous_window = format_window(0, age);
+    for (index, (prefix, days)) in [("Uptime ", 1), ("", 7), ("", DAYS)].into_iter().enumerate() {
+        let window = format_window(u64::from(days), age);
+        if window != previous_window {
+            let uptime = last_days(view, agent, days)?.uptime;
+            let downtime = match uptime.down_ms {
+                0 => String::new(),
+                ms => format!("{} down", format_elapsed(Duration::from_millis(ms))),
+            };
+            tiles[index] = tile(&format!("{prefix}{window}"), format_uptime(&uptime), &downtime);
+        }
+        previous_window = window;
+    }
+
+    let quality = &agent.line.quality;
+    let latency = quality.latency();
+    let jitter_us = latency.and_then(|latency| latency.jitter_us);
+    let jitter = jitter_us.map(|us| format!("{} ms jitter", format_ms(Some(us))));
+    tiles[3] = latency_tile(
+        "Recent latency",
+        latency.map(|latency| latency.p50_us),
+        &jitter.unwrap_or_default(),
+    );
+    let loss = quality.loss().short_percent().map(Html::text).unwrap_or_default();
+    tiles[4] =
+        tile("Recent packet loss", loss, if quality.is_unconfirmed() { "unconfirmed" } else { "" });
+    Ok(tiles)
+}
+
+/// Chooses the last day, or the last hour if the history is short or an ongoing incident began in it.
+fn default_range(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> Series {
+    let has_new_incident = incidents
+        .iter()
+        .any(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
+    if age < 4 * HOUR || has_new_incident { Series::LastHour } else { Series::LastDay }
+}
+
+/// Formats the latest incidents, newest first.
+fn incident_list(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> Html {
+    let mut items = Html::default();
+    for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
+        let class = match incident.kind {
+            IncidentKind::Outage(_) => StateClass::Down,
+            IncidentKind::Degraded(_) | IncidentKind::Backup => StateClass::Slow,
+        };
+        let start = element("a class=\"i\"", time_element(incident.from, view.now, &view.zone));
+        let mut length = format_elapsed(incident.length);
+        if incident.until.is_none() {
+            length += ", ongoing";
+        }
+        let path = incident.describe_path().map(|path| element("small", path));
+        items += list_item(
+            class,
+            start,
+            element("time", length),
+            Html::text(incident.describe()) + path.unwrap_or_default(),
+        );
+    }
+    let mut list =
+        list_or_message("inc w z", items, &format!("None in {}.", format_window(DAYS.into(), age)));
+    if incidents.len() > INCIDENTS_MAX {
+        list += html!(
+            "<p>and {} more in the <a href=\"../report?month=this\">report</a></p>",
+            incidents.len() - INCIDENTS_MAX
+        );
+    }
+    list
+}
+
+/// Formats the latest changes of the site's addresses as entries of a description list.
+fn address_history(view: &View, site: &SiteReport) -> Html {
+    let mut lines = Vec::new();
+    for pair in site.address_changes().windows(2).rev().take(ADDRESSES_MAX) {
+        let (before, after) = (pair[0], pair[1]);
+        let mut changes = Vec::new();
+        for (label, old, new) in [
+            ("public address", before.public, after.public),
+            ("provider's router", before.provider, after.provider),
+        ] {
+            if old != new {
+                changes.push(format!("{label} {} → {}", address_text(old), address_text(new)));
+            }
+        }
+        lines.push(html!(
+            "{} <i>{}</i>",
+            time_element(after.at, view.now, &view.zone),
+            changes.join(", ")
+        ));
+    }
+    if lines.is_empty() {
+        return Html::default();
+    }
+    element("dt", "Changes") + element("dd", Html::join(lines, "<br>"))
+}
