@@ -114,6 +114,32 @@ impl Charset {
     }
 }
 
+/// Checks whether a stream is valid UTF-8. An incomplete last character is tolerated.
+#[derive(Default)]
+pub(super) struct Utf8Validator {
+    /// The start of a character that continues in the next piece.
+    pending: Vec<u8>,
+    has_failed: bool,
+}
+
+impl Utf8Validator {
+    pub(super) fn feed(&mut self, piece: &[u8]) {
+        if self.has_failed {
+            return;
+        }
+        self.pending.extend_from_slice(piece);
+        match std::str::from_utf8(&self.pending) {
+            Ok(_) => self.pending.clear(),
+            Err(error) if error.error_len().is_some() => self.has_failed = true,
+            Err(error) => self.pending = self.pending.split_off(error.valid_up_to()),
+        }
+    }
+
+    pub(super) fn is_valid(&self) -> bool {
+        !self.has_failed
+    }
+}
+
 fn has_prefix(name: &str, prefixes: &str) -> bool {
     let name = name.replace(['-', '_'], "");
     prefixes.split(' ').any(|prefix| name.starts_with(prefix))

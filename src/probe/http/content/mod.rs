@@ -16,7 +16,7 @@ use crate::model::http::HttpCheck;
 use crate::model::{Failure, FailureKind};
 use crate::net::http::exchange::Response;
 use crate::net::http::message::{Framing, Headers, MessageError};
-use charset::{Charset, DECLARATION_BYTES_MAX, encode_latin1};
+use charset::{Charset, DECLARATION_BYTES_MAX, Utf8Validator, encode_latin1};
 use search::StreamSearch;
 
 const SEARCHED_BYTES_MAX: usize = 16 << 20;
@@ -106,6 +106,10 @@ pub(super) fn examine<S: BufRead>(
     let buffered_max = if has_json { JSON_BYTES_MAX } else { DECLARATION_BYTES_MAX };
     let mut buffered = Vec::new();
     let mut len = 0;
+    // A body without a declared character set is searched as UTF-8 and Latin-1. If the forbidden text
+    // has no Latin-1 form, its absence therefore proves something only in valid UTF-8.
+    let needs_utf8 = check.body_absent.as_deref().is_some_and(|text| encode_latin1(text).is_none());
+    let mut utf8 = needs_utf8.then(Utf8Validator::default);
 
     let mut body = response.body()?;
     loop {
@@ -117,6 +121,9 @@ pub(super) fn examine<S: BufRead>(
         buffered.extend_from_slice(&piece[..piece.len().min(buffered_max - buffered.len())]);
         for search in required.iter_mut().chain(&mut forbidden) {
             search.feed(piece);
+        }
+        if let Some(utf8) = &mut utf8 {
+            utf8.feed(piece);
         }
         match &forbidden {
             Some(search) if search.is_found() => {
@@ -146,6 +153,9 @@ pub(super) fn examine<S: BufRead>(
     }
     if has_json {
         json_body::examine(check, &buffered, charset)?;
+    }
+    if charset.is_none() && utf8.is_some_and(|utf8| !utf8.is_valid()) {
+        return Err(unknown("it isn't UTF-8, and declares no character set"));
     }
     match required.iter().chain(&forbidden).find_map(|search| search.doubt(charset)) {
         Some(charset) => Err(unreadable(check, charset)),

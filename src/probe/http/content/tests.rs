@@ -104,6 +104,24 @@ fn ascii_is_decided_in_every_character_set_that_preserves_it() {
 }
 
 #[test]
+fn text_is_not_taken_for_absent_from_a_page_in_an_undeclared_character_set() {
+    let windows_1251 = b"<p>\xd1\xe1\xee\xe9</p>";
+    let after_long_head = [&[b' '; 2 * DECLARATION_BYTES_MAX][..], windows_1251].concat();
+    for (text, header, body, expected) in [
+        ("Сбой", "A: b", &windows_1251[..], "unsupported"),
+        ("Сбой", "A: b", &after_long_head, "unsupported"),
+        ("Сбой", "A: b", "<p>Всё хорошо 😀</p>".as_bytes(), "up"),
+        ("Сбой", "A: b", &["Сбой".as_bytes(), b"\xff"].concat(), "mismatch"),
+        ("Сбой", "Content-Type: text/html; charset=utf-8", b"stray \xff byte", "up"),
+        ("Störung", "A: b", b"sch\xf6n", "up"),
+        ("error", "A: b", windows_1251, "up"),
+    ] {
+        let found = outcome(&format!(r#""body_absent": "{text}""#), header, body);
+        assert!(found.starts_with(expected), "{text} in {body:?}: {found}");
+    }
+}
+
+#[test]
 fn a_failed_json_test_names_the_field_and_the_test() {
     let options = r#""json_tests": {"n": {"min": 1, "max": 9}, "l": {"min_length": 2}, "e": {"exists": false}}"#;
     for (body, expected) in [
