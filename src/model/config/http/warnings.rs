@@ -1,11 +1,13 @@
 //! Warns about text in HTTP checks that is taken literally, although it looks as if it weren't.
 
 use crate::base::json;
+use crate::base::secret::FreeText;
 use crate::base::text::escape;
 use crate::model::script::preset::Preset;
 
 impl Preset {
-    /// Returns a warning for each variable that isn't expanded, and each comparison under `json`.
+    /// Returns a warning for each variable that isn't expanded, each comparison under `json`, and
+    /// each JSON path with an index in brackets.
     pub(crate) fn literal_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (key, text) in self.free_texts() {
@@ -15,6 +17,23 @@ impl Preset {
                      ${{env:NAME}}"
                 ));
             }
+        }
+        for (key, text) in [("body", &self.body), ("body_absent", &self.http.body_absent)] {
+            if text.as_deref().is_some_and(|text| FreeText(text).has_variables()) {
+                warnings.push(format!(
+                    "${{env:...}} in \"{key}\" is searched for as written; variables are expanded \
+                     only in the request"
+                ));
+            }
+        }
+        let compared = self.http.json.iter().map(|field| &field.path);
+        let tested = self.http.json_tests.iter().map(|field| &field.path);
+        for path in compared.chain(tested).filter(|path| has_index_in_brackets(path)) {
+            warnings.push(format!(
+                "the brackets in {} are taken as part of a key; to select an item of a list, write \
+                 a path such as \"items.0.ok\"",
+                escape(path)
+            ));
         }
         for field in &self.http.json {
             let text = json::parse(field.expected.as_bytes()).ok().and_then(|value| value.str());
@@ -29,6 +48,11 @@ impl Preset {
         }
         warnings
     }
+}
+
+fn has_index_in_brackets(path: &str) -> bool {
+    let mut bracketed = path.split('[').skip(1).filter_map(|rest| rest.split_once(']'));
+    bracketed.any(|(index, _)| index == "*" || index.parse::<i64>().is_ok())
 }
 
 fn looks_like_comparison(text: &str) -> bool {
@@ -46,11 +70,17 @@ mod tests {
     use crate::model::config::{KeyRule, parse_fleet};
 
     #[test]
-    fn only_text_that_looks_like_a_variable_or_comparison_gets_a_warning() {
+    fn only_text_that_looks_like_a_variable_comparison_or_index_gets_a_warning() {
         for (options, expected) in [
             (r#""path": "/?key=${KEY}""#, Some("in \"path\" is sent as written")),
             (r#""request_body": "hunter2 ${KEY}""#, Some("in \"request_body\" is sent as written")),
             (r#""path": "/${env:KEY}", "request_body": "${env:KEY} $5""#, None),
+            (r#""body_absent": "${env:KEY}""#, Some("in \"body_absent\" is searched for")),
+            (r#""body": "v${env:KEY}""#, Some("in \"body\" is searched for")),
+            (r#""body_absent": "${title}""#, None),
+            (r#""json_tests": {"errors[0]": {"exists": false}}"#, Some("brackets in errors[0]")),
+            (r#""json": {"items[*].ok": true}"#, Some("items.0.ok")),
+            (r#""json": {"items.0.ok": true, "size[kB]": 1}"#, None),
             (r#""json": {"used": "< 65"}"#, Some("expects used to be the text \"< 65\"")),
             (r#""json": {"used": ">-0.5"}"#, Some("json_tests")),
             (r#""json": {"state": "!= failed"}"#, Some("json_tests")),
