@@ -355,7 +355,16 @@ impl<'a> Navigation<'a> {
             let expected: Vec<String> = self.check.status.iter().map(ToString::to_string).collect();
             failure.text += &format!(", expected {}", expected.join(" or "));
         }
+        if matches!(status, 401 | 403) && self.withholds_secrets() {
+            failure.text += "; credentials and secret headers aren't sent there, so check that URL";
+        }
         Err(failure)
+    }
+
+    /// Returns whether the current request lacks a secret header because of where it goes.
+    fn withholds_secrets(&self) -> bool {
+        let mut headers = self.check.headers.iter();
+        !self.may_send_secrets() && headers.any(|header| self.check.is_secret_header(header))
     }
 
     /// Returns whether a redirect has led to a login. A 403 counts only on another page, because a
@@ -482,6 +491,23 @@ mod tests {
             for header in ["Authorization: Basic bWU6\r\n", "X-Key: k\r\n", "Cookie: c=1\r\n"] {
                 assert_eq!(request.contains(header), has_secrets, "{location}: {request}");
             }
+        }
+    }
+
+    #[test]
+    fn a_refusal_mentions_the_secrets_that_were_withheld() {
+        for (options, location, status, is_mentioned) in [
+            (r#""user": "me""#, "https://www.shop.example/", 401, true),
+            (r#""headers": {"X-Key": "k"}"#, "http://shop.example:81/", 403, true),
+            (r#""user": "me""#, "https://shop.example/", 401, false),
+            (r#""user": "me""#, "https://www.shop.example/", 502, false),
+            (r#""headers": {"Accept": "a/b"}"#, "https://www.shop.example/", 403, false),
+        ] {
+            let target = target("shop.example:80", "", options);
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            assert_eq!(redirect(&mut navigation, 301, location), Next::Follow);
+            let text = navigation.evaluate_status(status).unwrap_err().text;
+            assert_eq!(text.contains("aren't sent there"), is_mentioned, "{options}: {text}");
         }
     }
 
