@@ -184,6 +184,8 @@ mod tests {
         let long_label = format!("dns://ns/{}.org", "x".repeat(64));
         for (text, expected) in [
             ("10.0.0.7", "HOST:PORT"),
+            ("heartbeat:H * * * *", "for the minute"),
+            ("heartbeat:CRON_TZ=UTC 0 2 * * *", "expected a cron schedule"),
             ("ping://", "ping://HOST"),
             ("ping://10.0.0.7:80", "without a port"),
             ("ping://10.0.0.300", "ping://HOST"),

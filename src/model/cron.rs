@@ -136,7 +136,7 @@ impl Cron {
             |word: &str| word.bytes().all(|byte| byte.is_ascii_digit() || b"*,-/?".contains(&byte));
         let mut words = text.split_whitespace();
         match words.next() {
-            Some(first) if first.starts_with(['@', '*']) => true,
+            Some(first) if first.starts_with(['@', '*']) || text.contains(" * *") => true,
             Some(first) => is_numeric(first) && words.next().is_some_and(is_numeric),
             None => false,
         }

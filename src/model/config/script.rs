@@ -73,8 +73,12 @@ impl Exchange {
             let message = "this key requires TLS; add \"tls\": true";
             if self.http_preset().is_none() {
                 object.problem_at_key("server_name", message);
+                object.problem_at_key("cert", message);
+            } else {
+                // Adding `tls` would start a handshake on a port that expects plain HTTP.
+                let message = "this key requires TLS; check the site's https:// URL instead";
+                object.problem_at_key("cert", message);
             }
-            object.problem_at_key("cert", message);
         }
 
         let script_starts_tls = match &self.script {
@@ -500,6 +504,13 @@ pub fn script_json(script: &Script) -> String {
 #[cfg(test)]
 mod tests {
     use crate::model::config::{KeyRule, parse_fleet, settings};
+
+    #[test]
+    fn a_certificate_rule_for_plain_http_is_refused_with_advice_that_works() {
+        let text = r#"{"targets": [{"name": "t", "address": "h:80", "script": "http", "cert": "trusted"}]}"#;
+        let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap_err();
+        assert!(problems[0].to_string().contains("https:// URL"), "{}", problems[0]);
+    }
 
     #[test]
     fn queries_and_sent_text_are_hidden_in_settings_and_errors() {

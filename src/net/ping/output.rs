@@ -181,6 +181,12 @@ fn explain_failure(output: &Output) -> String {
                 user's group to the sysctl net.ipv4.ping_group_range"
             .to_string();
     }
+    // iputils asks this question whenever the kernel refuses the destination with `EACCES`.
+    if output.stderr.contains("Do you want to ping broadcast") {
+        return "this is a broadcast address, or this host may not send to it; check the address, \
+                and this host's routes and firewall"
+            .to_string();
+    }
     let Some(code) = output.exit_code else {
         return "ping was killed by a signal; check the service's system call filter".to_string();
     };

@@ -172,6 +172,7 @@ fn a_run_that_sent_nothing_is_an_error_with_a_remedy() {
         ("", "ping: Lacking privilege for icmp socket.\n", "CAP_NET_RAW"),
         ("", "ping: socket SOCK_DGRAM 1: Permission denied\n", "socket; add this user's group"),
         (IPUTILS_LOST, "ping: sendmsg: Operation not permitted\n", "firewall"),
+        ("", "ping: Do you want to ping broadcast? Then -b.\n", "this is a broadcast address"),
         ("", "ping: invalid option -- 'n'\n", "invalid option"),
         ("10.0.2.9 is alive!\n", "", "install a supported ping"),
         ("", "", "no output"),
