@@ -7,6 +7,7 @@
 //! `base::secret` defines what counts as a secret.
 
 use std::collections::HashSet;
+use std::net::Ipv6Addr;
 use std::ops::Range;
 
 use super::truncate;
@@ -26,6 +27,8 @@ const ENTITIES: [(&str, char); 5] =
     [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&apos;", '\'')];
 /// Parts of a name, such as that of a header or an option, which suggest that its value is secret.
 const SECRET_NAME_PARTS: [&str; 6] = ["auth", "cookie", "key", "passw", "secret", "token"];
+/// Words that are followed by a secret in a header, in a protocol's login command or in a key file.
+const SECRET_PREFIXES: [&str; 6] = ["Bearer ", "Basic ", "AUTH ", "LOGIN ", "PASS ", "tcpmon-key "];
 
 /// A set of secrets to remove from text. Case is ignored, and so is the escaping of URLs, JSON and
 /// HTML.
@@ -213,7 +216,7 @@ fn secret_value_offset(text: &str) -> Option<usize> {
         // `keycloak=host:80` is a target, not a secret.
         let has_port = rest.split(' ').next().is_some_and(|value| value.contains(':'));
         let is_name = word.ends_with(": ") || (word.ends_with('=') && !has_port);
-        if (is_name && is_secret_name(word)) || matches!(word, "Bearer " | "tcpmon-key ") {
+        if (is_name && is_secret_name(word)) || SECRET_PREFIXES.contains(&word) {
             return Some(at);
         }
     }
@@ -231,6 +234,9 @@ fn redact_url(text: &str) -> String {
         _ => ("", rest),
     };
     let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    if let Some(user) = user_of_broken_login(host).filter(|_| !scheme.is_empty()) {
+        return format!("{scheme}{login}{user}:…");
+    }
     if path.len() > 1 && (!scheme.is_empty() || !login.is_empty() || is_server_path(host, path)) {
         return format!("{scheme}{login}{host}/…");
     }
@@ -238,6 +244,15 @@ fn redact_url(text: &str) -> String {
         Some((path, query)) if query.contains('=') => format!("{host}{path}?…"),
         _ => format!("{scheme}{login}{host}{path}"),
     }
+}
+
+/// Returns the text before the colon of a URL's authority, if what follows is too long for a
+/// mistyped port. That is what `user:password@host` looks like without the `@`.
+fn user_of_broken_login(authority: &str) -> Option<&str> {
+    let (user, rest) = authority.split(' ').next()?.split_once(':')?;
+    let is_ipv6 = user.starts_with('[') || authority.parse::<Ipv6Addr>().is_ok();
+    let is_variable = user.contains("${") || rest.starts_with("${");
+    (rest.len() > "655350".len() && !is_ipv6 && !is_variable).then_some(user)
 }
 
 /// Returns whether text without a scheme is still a URL, rather than a file name, a time zone or a
@@ -312,12 +327,19 @@ mod tests {
             ("curl -H 'X-Api-Key: t0ken'", "curl -H 'X-Api-Key: …"),
             ("--password=t0ken", "--password=…"),
             ("Bearer t0ken", "Bearer …"),
+            ("AUTH t0ken", "AUTH …"),
+            ("a1 LOGIN me t0ken", "a1 LOGIN …"),
+            ("w=https://me:t0ken10.0.0.1/", "w=https://me:…"),
+            ("smtps://me:t0ken.host:465", "smtps://me:…"),
         ] {
             assert_eq!(redact_input(text), expected);
         }
         for harmless in [
             "me@example.org",
             "https://host/",
+            "https://host:8o80/",
+            "https://[2001:db8::1]:443",
+            "https://2001:db8::1:2",
             "10.0.0.0/8",
             "Europe/Berlin",
             "../tokens/page.token",
