@@ -11,13 +11,16 @@ use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
 use crate::base::text::hex;
+use crate::base::units::HostPort;
 use crate::manager::board::Event;
 use crate::manager::history::trends::Cached;
-use crate::model::Name;
 use crate::model::alert::{Change, Subject};
-use crate::model::config::{Catalogue, Fleet, FleetTarget, PageSettings, Selection};
+use crate::model::config::{
+    Catalogue, CatalogueTarget, Fleet, FleetTarget, PageSettings, Selection,
+};
 use crate::model::key::Identity;
 use crate::model::maintenance::any_matches;
+use crate::model::{Name, Wall};
 
 /// The position of a target in the fleet.
 #[derive(Debug, Clone, Copy)]
@@ -124,6 +127,19 @@ impl DisplayNames {
         self.fleet_names.get(name).map_or(name, Name::as_str)
     }
 
+    /// Returns whether the public, or the group that these names are for, could see `target` under
+    /// its former `name`. Accepting any other name would confirm a guess.
+    pub(super) fn has_shown(&self, target: &CatalogueTarget, name: &Name) -> bool {
+        let is_pseudonymous =
+            !self.part.has_only_groups() && is_derived_from_address(name, target.endpoints());
+        let is_visible = |group| {
+            self.part.has_part(target, group) && !any_matches(&self.fleet.page.hide, (name, group))
+        };
+        !is_pseudonymous
+            && !self.fleet.catalogue.has_forgotten(name, Wall::LAST)
+            && target.groups_as(name, None).into_iter().any(is_visible)
+    }
+
     /// Returns the change that `event` reports, under the target's public name. Returns `None` if
     /// the event is not about a publicly visible target.
     pub fn public_change(&self, event: &Event) -> Option<Change> {
@@ -159,11 +175,16 @@ fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
 /// Returns whether a target's name was derived from an address, even if the target's host, port or
 /// kind of check has changed since.
 fn reveals_address(target: &FleetTarget, catalogue: &Catalogue) -> bool {
-    if target.is_named_by_address() {
-        return true;
-    }
-    let name = target.name.as_str();
-    let Some((host, suffix)) = name.rsplit_once('-') else { return false };
+    let former = catalogue.listed(&target.name).into_iter().flat_map(|known| known.endpoints());
+    target.is_named_by_address()
+        || is_derived_from_address(&target.name, former.chain([&target.address]))
+}
+
+fn is_derived_from_address<'e>(
+    name: &Name,
+    mut endpoints: impl Iterator<Item = &'e HostPort>,
+) -> bool {
+    let Some((host, suffix)) = name.as_str().rsplit_once('-') else { return false };
     let port = suffix.parse::<u16>().ok();
     if port.is_none() && !matches!(suffix, "ping" | "dns") {
         return false;
@@ -173,8 +194,7 @@ fn reveals_address(target: &FleetTarget, catalogue: &Catalogue) -> bool {
     if host.replace('-', ":").parse::<IpAddr>().is_ok() {
         return true;
     }
-    let former = catalogue.listed(&target.name).into_iter().flat_map(|known| known.endpoints());
-    former.chain([&target.address]).any(|endpoint| {
+    endpoints.any(|endpoint| {
         // A name such as `web-1` for `web:80` was chosen by hand.
         let is_derived = host.contains('.') || port.is_none_or(|port| port == endpoint.port);
         is_derived && endpoint.host.to_string().replace([':', '%'], "-") == host
@@ -244,5 +264,31 @@ mod tests {
             }
             assert_eq!(reveals_address(&fleet.targets[0], &fleet.catalogue), expected, "{name}");
         }
+    }
+
+    #[test]
+    fn a_former_name_is_known_only_to_those_who_could_see_it() {
+        let mut fleet = Fleet::default();
+        let names = ["a-cam", "hidden", "10.0.0.7-80", "b-cam", "door"];
+        for (index, (name, group)) in names.iter().zip(["a", "a", "a", "b", "b"]).enumerate() {
+            let text = format!(
+                r#"{{"page":{{"hide":["hid*"]}},"targets":[{{"name":"{name}","address":"10.0.0.7:80","group":"{group}"}},
+                {{"name":"hide","address":"h:1","group":"a"}}]}}"#
+            );
+            let edited = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            fleet = Fleet { catalogue: fleet.catalogue, ..edited };
+            fleet.update_catalogue(Wall(1_000 + index as u64));
+        }
+        let target = fleet.catalogue.listed(&"door".parse().unwrap()).unwrap();
+        let known =
+            |shown: DisplayNames| names.map(|name| shown.has_shown(target, &name.parse().unwrap()));
+        assert_eq!(
+            known(DisplayNames::for_group(&fleet, &"b".parse().unwrap())),
+            [false, false, false, true, true]
+        );
+        assert_eq!(
+            known(DisplayNames::new(fleet.clone().into(), None)),
+            [true, false, false, true, true]
+        );
     }
 }

@@ -225,15 +225,19 @@ impl View {
         }
     }
 
-    /// Finds a target by its name in this view, or by a former name. The operator may also use the
-    /// name on the public page.
+    /// Finds a target by its name in this view, or by a former name that the audience could see.
+    /// The operator may also use the name on the public page.
     pub fn find(&self, name: &str) -> Option<&ListedTarget> {
         let name = if self.operator.is_some() { self.names.resolve_pseudonym(name) } else { name };
         if let Some(target) = self.find_by_display_name(name) {
             return Some(target);
         }
         let catalogue = &self.names.fleet.catalogue;
-        let target = catalogue.holder(&name.parse().ok()?, catalogue.stamp())?;
+        let name = name.parse().ok()?;
+        let target = catalogue.holder(&name, catalogue.stamp())?;
+        if self.operator.is_none() && !self.names.has_shown(target, &name) {
+            return None;
+        }
         self.find_by_display_name(target.label.as_str())
     }
 
