@@ -3,7 +3,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::agents::Agents;
+use super::agents::{Agents, LiveAgent};
 use super::rows::{LiveRow, Rows};
 use crate::base::units::{AddressScope, Cidr};
 use crate::model::Name;
@@ -25,7 +25,7 @@ impl Networks<'_> {
             // The link doesn't leave this process.
             None => is_connected.then_some(Location::Home),
         };
-        let mut seen = Sighting { location, ..Sighting::default() };
+        let mut seen = Sighting { location, is_revoked: is_revoked(live), ..Sighting::default() };
         if let Some(row) = self.rows.layout().row(index, &target.name).map(|row| &self.rows[row]) {
             seen.is_probing = is_connected;
             // An agent that has not applied an edit yet still reports on the previous address.
@@ -41,7 +41,7 @@ impl Networks<'_> {
     pub fn digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for agent in self.agents.iter() {
-            (agent.origin(), agent.connected_link().is_some()).hash(&mut hasher);
+            (agent.origin(), agent.connected_link().is_some(), is_revoked(agent)).hash(&mut hasher);
         }
         for index in self.rows.all() {
             let row = &self.rows[index];
@@ -51,6 +51,10 @@ impl Networks<'_> {
         }
         hasher.finish()
     }
+}
+
+fn is_revoked(agent: &LiveAgent) -> bool {
+    agent.link.as_ref().is_some_and(|link| link.is_revoked)
 }
 
 /// Returns the outcome of the row's latest probe. Results from before the manager started or the

@@ -46,8 +46,8 @@ pub const REVOKE: Program = Program {
     about: "Revokes an agent's key for good, and removes the agent from the fleet file.",
     usage: &["tcpmon-manager revoke NAME [--data DIR]"],
     opts: &[DATA],
-    more: "If some targets are probed only by this agent, it stays in the file without a key, so \
-           that no other agent takes them over.",
+    more: "If a target or group names only this agent, it stays in the file without a key. \
+           Private addresses that only this agent reached are tried again by the others.",
     free_max: 1,
 };
 

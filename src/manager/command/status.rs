@@ -159,7 +159,7 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
 
     let mut out = load_failure_notice(core).unwrap_or_default();
     let mut warnings = Vec::from_iter(core.fleet().unprobed_warning());
-    warnings.extend(core.placement_warnings());
+    warnings.extend(core.placement_warnings(&core.fleet().targets));
     let token_file = core.token_file.get().map(|file| file.as_path());
     warnings.extend(tokens::duplicate_warnings(&core.fleet(), token_file));
     if !warnings.is_empty() {
@@ -267,7 +267,11 @@ fn target_details(
 
     let url = core.describe_heartbeat_url(target.name).map(|line| format!("\n{line}\n"));
 
-    let probers = fleet.target(target.name).map(|configured| core.describe_probers(configured));
+    let probers = fleet.target(target.name).map(|configured| {
+        let mut lines = vec![core.describe_probers(configured)];
+        lines.extend(core.placement_warnings(std::slice::from_ref(configured)));
+        lines.join("\n")
+    });
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
         + &probers.map(|probers| format!("\nprobed by {probers}\n")).unwrap_or_default()

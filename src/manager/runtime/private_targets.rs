@@ -8,7 +8,7 @@ use super::{Core, lock};
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::manager::pins;
-use crate::model::config::{BUILT_IN, Fleet, FleetTarget, Outcome, Placements, Sighting};
+use crate::model::config::{Fleet, FleetTarget, Location, Outcome, Placements, Sighting};
 use crate::model::{Name, Target};
 use crate::probe::heartbeat::Inbox;
 use crate::probe::{self, ProbeRequest};
@@ -88,7 +88,7 @@ impl Core {
         let board = self.board();
         let learned = places.placements.learn(&fleet, &|target, agent| {
             let seen = board.sighting(target, agent, lans.as_deref());
-            if agent.as_str() == BUILT_IN && answered_here.contains(&target.name) {
+            if seen.location == Some(Location::Home) && answered_here.contains(&target.name) {
                 return Sighting {
                     outcome: Outcome::Answered,
                     scope: Some(AddressScope::Private),
@@ -127,11 +127,16 @@ impl Core {
         }
         let fleet = self.fleet();
         let mut places = lock(&self.places);
-        let mut held = places.placements.held_elsewhere(&fleet);
+        let lans = files::own_lans();
+        let board = self.board();
+        let mut held = places.placements.held_elsewhere(&fleet, &|target, agent| {
+            board.sighting(target, agent, lans.as_deref())
+        });
+        drop(board);
         if held.is_empty() || places.is_retrying {
             return;
         }
-        if let Some(lans) = files::own_lans() {
+        if let Some(lans) = lans {
             held.retain(|target| {
                 let ipv4 = target.address.literal().filter(|addr| addr.is_ipv4());
                 ipv4.is_none_or(|addr| lans.iter().any(|lan| lan.contains(addr.ip())))
@@ -179,9 +184,14 @@ impl Core {
         self.fleet().describe_probers(target, &lock(&self.places).placements)
     }
 
-    /// Returns warnings about targets for which the user should choose the agents.
-    pub(crate) fn placement_warnings(&self) -> Vec<String> {
-        self.fleet().placement_warnings(&lock(&self.places).placements)
+    /// Returns warnings about those `targets` for which the user should choose the agents.
+    pub(crate) fn placement_warnings(&self, targets: &[FleetTarget]) -> Vec<String> {
+        let fleet = self.fleet();
+        let places = lock(&self.places);
+        let board = self.board();
+        fleet.placement_warnings(targets, &places.placements, &|target, agent| {
+            board.sighting(target, agent, None)
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::placement::{Placement, Placements, Stage, written_scope};
-use super::{Roster, Rule};
+use super::{Candidate, Outcome, Roster, Rule, Sighting};
 use crate::base::secret::Secrecy;
 use crate::base::text::format_list;
 use crate::base::units::AddressScope;
@@ -70,15 +70,23 @@ impl Fleet {
         vec![reason]
     }
 
-    /// Returns warnings about addresses that have answered in several places, and about targets
-    /// that have more agents than the rules would give them.
-    pub(crate) fn placement_warnings(&self, placements: &Placements) -> Vec<String> {
+    /// Returns a warning for each of `targets` that the rules may have given to the wrong agents.
+    pub(crate) fn placement_warnings(
+        &self,
+        targets: &[FleetTarget],
+        placements: &Placements,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) -> Vec<String> {
         let roster = Roster::of(self);
         let mut warnings = Vec::new();
-        for target in self.targets.iter().filter(|target| target.probers().is_none()) {
-            if let Some(placement) = placements.of(target) {
-                warnings.extend(roster.warning(target, placement));
-            }
+        for target in targets.iter().filter(|target| target.probers().is_none()) {
+            let placement = placements.of(target);
+            let warning = match placement.and_then(|placement| roster.warning(target, placement)) {
+                None if placement.is_some_and(Placement::is_held) => None,
+                None => roster.withheld_warning(target, sighting),
+                warning => warning,
+            };
+            warnings.extend(warning);
         }
         if warnings.len() > NAMED_MAX {
             let more = warnings.drain(NAMED_MAX..).count();
@@ -162,6 +170,38 @@ impl Roster<'_> {
         reasons
     }
 
+    /// Warns if a check succeeds from none of its agents, and its secret keeps it from others.
+    fn withheld_warning(
+        &self,
+        target: &FleetTarget,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) -> Option<String> {
+        let excluded = self.agents_by_rule(target, None, Rule::Secret)?;
+        let agents = target.assigned_agents()?.iter();
+        let seen: Vec<Sighting> = agents.map(|agent| sighting(target, agent)).collect();
+        let has_failed = seen.iter().any(|seen| seen.outcome >= Outcome::Unresolved);
+        (has_failed && !seen.iter().any(|seen| seen.has_succeeded)).then(|| {
+            format!(
+                "{}: the check fails from its agents, and its secret is kept from the agents in \
+                 groups ({excluded}), which may be the only ones that reach it; {HOW_TO_CHOOSE}",
+                target.name
+            )
+        })
+    }
+
+    /// Returns whether an address is held only by agents that may be at a customer's site, and that
+    /// nothing in the fleet file connects with the target.
+    fn is_held_by_customer(&self, target: &FleetTarget, placement: &Placement) -> bool {
+        let mut holders = self.rules(target, Some(placement)).filter(|(candidate, rule)| {
+            rule.assigns() && placement.holders.contains(&candidate.agent.name)
+        });
+        let is_customers =
+            |(candidate, rule): (Candidate<'_>, Rule)| candidate.is_grouped && rule != Rule::Anchor;
+        placement.stage == Stage::Elsewhere
+            && holders.next().is_some_and(is_customers)
+            && holders.all(is_customers)
+    }
+
     fn warning(&self, target: &FleetTarget, placement: &Placement) -> Option<String> {
         let name = &target.name;
         if placement.is_held() && !placement.rivals.is_empty() {
@@ -171,6 +211,14 @@ impl Roster<'_> {
                 "{name}: the private address {} has answered in different networks, where it may \
                  be a different device: to {holders}, and to {rivals}; {HOW_TO_CHOOSE}",
                 target.address.host
+            ));
+        }
+        if self.is_held_by_customer(target, placement) {
+            return Some(format!(
+                "{name}: the private address {} has answered only at a group's site, where it may \
+                 be a different device: to {}; {HOW_TO_CHOOSE}, or put it in that group",
+                target.address.host,
+                format_list(&placement.holders, NAMED_MAX)
             ));
         }
         // Leave out the agents that the rules would assign anyway.
@@ -209,9 +257,10 @@ impl Placement {
             Stage::Home => format!("{subject} has answered in the manager's network"),
             Stage::Elsewhere => {
                 let holders = format_list(&self.holders, NAMED_MAX);
-                format!("{subject} has answered only at the place of {holders}")
+                let how = if self.rivals.is_empty() { "only" } else { "first" };
+                format!("{subject} has answered {how} at the place of {holders}")
             }
-            Stage::Unanswered => format!("{subject} has not answered anywhere yet"),
+            Stage::Unanswered => format!("{subject} has answered none of them yet"),
             _ => format!("{subject} will stay with the first place where it answers"),
         })
     }

@@ -65,6 +65,8 @@ pub(crate) struct Sighting {
     pub scope: Option<AddressScope>,
     /// Whether any recent probe has succeeded.
     pub has_succeeded: bool,
+    /// Whether the agent's key was revoked, so that it is only a placeholder in the fleet.
+    pub is_revoked: bool,
 }
 
 /// An agent that could be given an address, and what it has seen there.
@@ -109,7 +111,7 @@ impl Placements {
         let mut learned = Placements { is_current: self.is_current, ..Placements::default() };
         for (address, targets) in by_address {
             let mut placement = self.by_address.get(&address).unwrap_or(&UNTRIED).clone();
-            placement.forget_absent(fleet);
+            placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
             let witnesses = roster.witnesses(&targets, &placement, sighting);
             placement.learn(targets[0], &witnesses);
             placement.release_kept(&roster, &targets, &witnesses);
@@ -124,17 +126,23 @@ impl Placements {
         learned
     }
 
-    /// Returns the targets that another place holds only because the manager has had no answer.
-    /// The manager should keep trying them, and report an answer as its [`Sighting`].
-    pub(crate) fn held_elsewhere<'f>(&self, fleet: &'f Fleet) -> Vec<&'f FleetTarget> {
-        let mut agents = fleet.agents.iter();
-        let Some(manager) = agents.find(|agent| agent.is_built_in() && !agent.is_implied) else {
-            return Vec::new();
-        };
+    /// Returns the targets that another place holds only because the manager's LAN has had no
+    /// answer. The manager should keep trying them, and report an answer as the [`Sighting`] of the
+    /// agents in its LAN.
+    pub(crate) fn held_elsewhere<'f>(
+        &self,
+        fleet: &'f Fleet,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) -> Vec<&'f FleetTarget> {
+        let roster = Roster::of(fleet);
         let mut targets = Vec::new();
-        for target in fleet.targets.iter().filter(|target| !target.probed_by(&manager.name)) {
-            let stage = self.of(target).map(|placement| placement.stage);
-            if target.probers().is_none() && stage == Some(Stage::Elsewhere) {
+        for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
+            let placement = self.of(target).filter(|placement| placement.stage == Stage::Elsewhere);
+            let is_waiting_at_home = |(candidate, rule): (Candidate<'_>, Rule)| {
+                rule == Rule::OtherPlace
+                    && sighting(target, &candidate.agent.name).location == Some(Location::Home)
+            };
+            if placement.is_some() && roster.rules(target, placement).any(is_waiting_at_home) {
                 targets.push(target);
             }
         }
@@ -161,6 +169,7 @@ impl<'f> Roster<'f> {
         }
         let mut witnesses = Vec::new();
         for (&Candidate { agent, is_grouped }, seen) in self.candidates.iter().zip(best) {
+            let seen = seen.filter(|seen| !seen.is_revoked);
             witnesses.extend(seen.map(|seen| Witness { name: &agent.name, is_grouped, seen }));
         }
         witnesses
@@ -186,8 +195,9 @@ impl<'f> Roster<'f> {
 }
 
 impl Placement {
-    /// Drops the agents that have left the fleet, and searches again if they were the only holders.
-    fn forget_absent(&mut self, fleet: &Fleet) {
+    /// Drops the agents that have left the fleet or were revoked, and searches again if they were
+    /// the only holders.
+    fn forget_absent(&mut self, fleet: &Fleet, is_revoked: impl Fn(&Name) -> bool) {
         let agents = || fleet.agents.iter().filter(|agent| !agent.is_implied).chain(&fleet.invited);
         for names in [
             &mut self.holders,
@@ -196,7 +206,7 @@ impl Placement {
             &mut self.public_for,
             &mut self.kept,
         ] {
-            names.retain(|name| agents().any(|agent| agent.name == *name));
+            names.retain(|name| agents().any(|agent| agent.name == *name) && !is_revoked(name));
         }
         self.restart_without_holders();
     }

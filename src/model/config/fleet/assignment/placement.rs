@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use super::{Roster, Rule};
 use crate::base::json::{Field, Value, object_fields};
 use crate::base::keyword::words;
 use crate::base::units::AddressScope;
 use crate::model::Name;
-use crate::model::config::{Fleet, FleetTarget};
+use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
 
 words! {
     /// How far the search for the place of an address has come.
@@ -68,6 +69,29 @@ pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(|| Placement {
 impl Placement {
     pub(super) fn is_held(&self) -> bool {
         matches!(self.stage, Stage::Home | Stage::Elsewhere | Stage::Pinned)
+    }
+
+    /// Makes `agents` the holders if only a place can explain why the target had no other agents.
+    /// Returns whether it did.
+    fn recover(&mut self, roster: &Roster<'_>, target: &FleetTarget, agents: &[Name]) -> bool {
+        let eligible = roster.rules(target, None).filter(|(_, rule)| *rule == Rule::Default);
+        let (holders, others): (Vec<Name>, Vec<Name>) = eligible
+            .map(|(candidate, _)| candidate.agent.name.clone())
+            .partition(|name| agents.contains(name));
+        let scope = written_scope(target);
+        if holders.is_empty() || others.is_empty() || scope == Some(AddressScope::Public) {
+            return false;
+        }
+        if !self.is_held() {
+            let is_home = scope == Some(AddressScope::Own)
+                || holders.iter().any(|name| name.as_str() == BUILT_IN);
+            self.stage = if is_home { Stage::Home } else { Stage::Elsewhere };
+            if scope != Some(AddressScope::Private) {
+                self.private_for = [&holders[..], &others].concat();
+            }
+            self.holders = holders;
+        }
+        true
     }
 
     pub(super) fn keeps(&self, target: &FleetTarget, agent: &Name) -> bool {
@@ -141,13 +165,19 @@ impl Placements {
 
     /// Takes over from an earlier release, unless that has already happened. Each target keeps the
     /// agents that the fleet's catalogue last recorded for it. Returns whether it took over.
+    ///
+    /// This also recovers the places of addresses after the saved list was lost.
     pub(crate) fn adopt(&mut self, fleet: &Fleet) -> bool {
         if std::mem::replace(&mut self.is_current, true) {
             return false;
         }
+        let roster = Roster::of(fleet);
         for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
             let Some(agents) = fleet.catalogue.last_agents(target) else { continue };
             let placement = self.by_address.entry(key_of(target)).or_insert(UNTRIED.clone());
+            if fleet.catalogue.was_placed(target) && placement.recover(&roster, target, &agents) {
+                continue;
+            }
             placement.kept = if placement.is_held() { placement.holders.clone() } else { agents };
             if let Some(group) = target.group.as_ref() {
                 add_name(&mut placement.kept_groups, group);

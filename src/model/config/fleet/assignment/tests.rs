@@ -34,6 +34,8 @@ struct Play {
     fleet: Fleet,
     placements: Placements,
     locations: HashMap<&'static str, Location>,
+    /// The latest letter of each agent. See [`Play::see`].
+    outcomes: HashMap<&'static str, char>,
 }
 
 impl Play {
@@ -49,7 +51,7 @@ impl Play {
         let mut fleet = parse(&format!(r#"{{{AGENTS}, "targets": [{target}]}}"#));
         let placements = Placements::default();
         fleet.assign(Some(&placements));
-        Play { fleet, placements, locations }
+        Play { fleet, placements, locations, outcomes: HashMap::new() }
     }
 
     /// A fleet that an earlier release has been monitoring from all agents, with `pins` saved.
@@ -65,24 +67,11 @@ impl Play {
 
     /// Gives each agent of [`ALL`] an outcome, and returns who probes afterwards: `+` answered,
     /// `x` unanswered, `p` answered at a public address, `n` no such name, `!` could not probe,
-    /// `.` no result yet, `-` offline. A trailing `?` marks a trial.
+    /// `.` no result yet, `-` offline, `r` revoked. A trailing `?` marks a trial.
     fn see(&mut self, outcomes: &str) -> String {
-        let outcomes: HashMap<&str, char> = ALL.split(' ').zip(outcomes.chars()).collect();
-        self.placements = self.placements.learn(&self.fleet, &|target, agent| {
-            let letter = outcomes[agent.as_str()];
-            let location = self.locations.get(agent.as_str()).copied().filter(|_| letter != '-');
-            let is_probing = letter != '-' && target.probed_by(agent);
-            let (outcome, scope) = match letter {
-                _ if !is_probing => (Outcome::Untried, None),
-                '+' => (Outcome::Answered, Some(AddressScope::Private)),
-                'x' => (Outcome::Unanswered, Some(AddressScope::Private)),
-                'p' => (Outcome::Answered, Some(AddressScope::Public)),
-                'n' => (Outcome::Unresolved, None),
-                '!' => (Outcome::Inconclusive, None),
-                _ => (Outcome::Untried, None),
-            };
-            Sighting { location, is_probing, outcome, scope, has_succeeded: false }
-        });
+        self.outcomes = ALL.split(' ').zip(outcomes.chars()).collect();
+        self.placements =
+            self.placements.learn(&self.fleet, &|target, agent| self.sighting(target, agent));
         // Every step also survives a restart.
         let saved = Placements::read(&json::parse(self.placements.json().as_bytes()).unwrap());
         assert_eq!(saved.as_ref(), Ok(&self.placements));
@@ -90,8 +79,31 @@ impl Play {
         probers(&self.fleet)
     }
 
+    fn sighting(&self, target: &FleetTarget, agent: &Name) -> Sighting {
+        let letter = self.outcomes[agent.as_str()];
+        let is_online = !matches!(letter, '-' | 'r');
+        let location = self.locations.get(agent.as_str()).copied().filter(|_| is_online);
+        let is_probing = is_online && target.probed_by(agent);
+        let (outcome, scope) = match letter {
+            _ if !is_probing => (Outcome::Untried, None),
+            '+' => (Outcome::Answered, Some(AddressScope::Private)),
+            'x' => (Outcome::Unanswered, Some(AddressScope::Private)),
+            'p' => (Outcome::Answered, Some(AddressScope::Public)),
+            'n' => (Outcome::Unresolved, None),
+            '!' => (Outcome::Inconclusive, None),
+            _ => (Outcome::Untried, None),
+        };
+        let has_succeeded = outcome == Outcome::Answered;
+        Sighting { location, is_probing, outcome, scope, has_succeeded, is_revoked: letter == 'r' }
+    }
+
     fn warnings(&self) -> String {
-        self.fleet.placement_warnings(&self.placements).concat()
+        let Play { fleet, placements, .. } = self;
+        fleet
+            .placement_warnings(&fleet.targets, placements, &|target, agent| {
+                self.sighting(target, agent)
+            })
+            .concat()
     }
 }
 
@@ -265,4 +277,78 @@ fn validation_warns_about_secrets_and_agents_in_groups() {
     let warnings = play.fleet.secret_warnings();
     let subjects: Vec<&str> = warnings.iter().filter_map(|line| line.split(':').next()).collect();
     assert_eq!(subjects, ["body", "query, sent"]);
+}
+
+#[test]
+fn an_address_that_only_a_group_holds_is_warned_about() {
+    for target in [NAS, r#"{"name": "nas", "address": "192.168.1.10:445", "group": "shpo"}"#] {
+        let mut play = Play::new(target);
+        play.see("xxx.x");
+        assert_eq!(play.see("xxx+x"), "shop");
+        assert!(play.warnings().contains("different device: to shop; to choose"), "{target}");
+    }
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+x.x"), "cabin porch");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
+fn the_reason_admits_that_another_place_has_answered() {
+    let mut play = Play::new(NAS);
+    play.see("xxx.x");
+    assert_eq!(play.see("x+x+x"), "cabin porch");
+    let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+    assert!(reason.ends_with("answered first at the place of cabin, porch"), "{reason}");
+}
+
+#[test]
+fn a_revoked_agent_neither_holds_an_address_nor_delays_the_search() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+-.x"), "cabin");
+    assert_eq!(play.see(".r..."), "attic cabin porch local?");
+    assert_eq!(play.see("xrx.x"), "attic cabin porch shop local?");
+    assert_eq!(play.see("xr+xx"), "porch");
+}
+
+#[test]
+fn the_manager_retries_an_address_for_any_agent_in_its_lan() {
+    for (outcomes, expected) in [("x+x.-", 1), ("-+x.x", 1), ("-+x.-", 0), ("++x.x", 0)] {
+        let mut play = Play::new(NAS);
+        play.see(outcomes);
+        let sighting = |target: &FleetTarget, agent: &Name| play.sighting(target, agent);
+        let held = play.placements.held_elsewhere(&play.fleet, &sighting);
+        assert_eq!(held.len(), expected, "{outcomes}");
+    }
+}
+
+#[test]
+fn a_failing_check_that_its_secret_keeps_from_an_agent_is_warned_about() {
+    for address in ["192.168.1.16:80", "203.0.113.1:80", "h:80"] {
+        let script = r#"{"preset": "http", "headers": {"X-Api-Key": "a"}}"#;
+        let target = format!(r#"{{"name": "t", "address": "{address}", "script": {script}}}"#);
+        let mut play = Play::upgraded(&target, "[]");
+        for (outcomes, is_warned) in [(".....", false), ("xx-.x", true), ("xx-.+", false)] {
+            play.see(outcomes);
+            let warnings = play.warnings();
+            assert_eq!(warnings.contains("groups (shop)"), is_warned, "{address} {outcomes}");
+        }
+    }
+}
+
+#[test]
+fn places_are_recovered_from_the_catalogue() {
+    for (target, before, after, expected) in [
+        (NAS, "+xx.+", "x+++x", "attic local"),
+        (NAS, "x+x.x", "xxx+x", "cabin porch"),
+        (r#""nas nas.lan:445""#, "+nnn+", "x+++x", "attic local"),
+    ] {
+        let mut play = Play::new(target);
+        play.see(before);
+        play.fleet.update_catalogue(Wall(1));
+        play.placements = Placements::default();
+        play.placements.adopt(&play.fleet);
+        play.fleet.assign(Some(&play.placements));
+        assert_eq!(play.see(after), expected, "{target}");
+        assert_eq!(play.warnings(), "");
+    }
 }

@@ -270,6 +270,12 @@ impl Catalogue {
         }
         Some(agents)
     }
+
+    /// Returns whether the manager had chosen the target's last agents, and was no longer searching.
+    pub(crate) fn was_placed(&self, target: &FleetTarget) -> bool {
+        let traits = self.listed(&target.name).map(|known| &known.latest().state.traits);
+        traits.is_some_and(|traits| traits.is_derived && !traits.is_trial)
+    }
 }
 
 fn location(target: &FleetTarget) -> Location<'_> {
