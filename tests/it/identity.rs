@@ -325,7 +325,8 @@ fn forgetting_a_group_keeps_the_time_in_other_groups() {
         .command(&["remove", "group:bolt", "--with-data"])
         .code(0)
         .stdout_has("dev0, dev3 removed")
-        .stdout_has("hidden from reports, pages and exports: the results of dev0, dev2, dev3")
+        .stdout_has("hidden from reports, pages and exports: the results of dev0 (only")
+        .stdout_has("dev2 (only its time in the group), dev3\n")
         .stdout_has("stays on disk:");
     assert_eq!(provider.figures("group:acme"), acme);
     assert_eq!(provider.figures("group:core"), core);

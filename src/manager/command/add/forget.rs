@@ -182,7 +182,12 @@ pub(in crate::manager::command) fn handle_forget(
             kept.push(agent.as_str());
         }
     }
-    let hidden: Vec<&str> = hidden.iter().map(|target| target.label.as_str()).collect();
+    let label = |old: &&CatalogueTarget| match catalogue.by_id(old.id) {
+        Some(new) if !new.is_forgotten() => format!("{} (only its time in the group)", old.label),
+        _ => old.label.to_string(),
+    };
+    let hidden: Vec<String> = hidden.iter().map(label).collect();
+    let hidden: Vec<&str> = hidden.iter().map(String::as_str).collect();
     // An agent has one history for each machine that it has run on.
     for agents in [&mut deleted, &mut kept] {
         agents.sort_unstable();
