@@ -197,7 +197,7 @@ fn the_page_shows_current_states_and_live_changes() {
         .has(":9 · refused</td>")
         .has("<a href=\"target/t0\" data-t=\"prod\">t0</a>")
         .has("<h3>shop</h3><small>1 up</small>")
-        .has("<h2>Seen from</h2><span class=\"i up\">attic")
+        .has("<h2>Seen from</h2><span class=\"i up\"><a href=\"site/attic\">attic")
         .lacks("A <b>");
     let policy = page.header("content-security-policy").unwrap();
     assert!(policy.starts_with("default-src 'none'; style-src 'sha256-"), "{policy}");

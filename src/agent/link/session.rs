@@ -441,7 +441,7 @@ impl Agent {
             trouble: spool.disk_error().map(|text| truncate(&text, TEXT_LEN_MAX).to_string()),
             offline: self.prober.offline_since(),
             path: Some(self.prober.path_state()),
-            line: Some(self.prober.line_status()),
+            line: Some(self.prober.line_status().into()),
             unresolved: self.recorder.unresolved(clock::mono()),
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),

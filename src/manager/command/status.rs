@@ -43,7 +43,8 @@ pub const PROGRAM: Program = Program {
     about: "Shows what is up and what is down now.",
     usage: &[
         "tcpmon-manager status [--all | --short | --json | --check] [--zone ZONE] [--data DIR]",
-        "tcpmon-manager status TARGET|PATTERN|agent:NAME [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status TARGET|PATTERN [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status agent:NAME [--zone ZONE] [--data DIR]",
     ],
     opts: &[
         DATA,

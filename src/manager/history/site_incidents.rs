@@ -20,6 +20,9 @@ use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 
+/// The longest time between the changes of a site's two addresses that count as one change.
+const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IncidentKind {
     Outage(SiteOutage),
@@ -99,6 +102,18 @@ pub(crate) struct AddressChange {
     pub provider: Option<IpAddr>,
 }
 
+impl AddressChange {
+    /// Returns whether this only adds to what was known of the change `last`. The agent learns of
+    /// its two addresses separately, so one switch of lines can arrive in two steps.
+    fn completes(self, last: AddressChange) -> bool {
+        let same_public = agrees(last.public, self.public);
+        let same_provider = agrees(last.provider, self.provider);
+        let is_second_step =
+            (same_public || same_provider) && self.at.since(last.at) < SECOND_STEP_WITHIN;
+        (same_public && same_provider) || is_second_step
+    }
+}
+
 impl SiteReport {
     /// Returns the incidents, oldest first. `end` is the end of the report's period.
     pub fn incidents(&self, end: Wall) -> Vec<SiteIncident<'_>> {
@@ -109,7 +124,13 @@ impl SiteReport {
                 from: outage.from,
                 until: self.end_of(outage),
                 length: outage.until.since(outage.from),
-                trace: self.trace(outage.span()),
+                // A trace from just before a host went off says nothing about that outage.
+                trace: match outage.cause {
+                    SiteCause::Host | SiteCause::Agent => &[],
+                    SiteCause::Lan | SiteCause::Line | SiteCause::Unknown => {
+                        self.trace(outage.span())
+                    }
+                },
             });
         }
         for &span in &self.degraded {
@@ -132,10 +153,7 @@ impl SiteReport {
                 continue;
             }
             match changes.last_mut() {
-                Some(last)
-                    if agrees(last.public, change.public)
-                        && agrees(last.provider, change.provider) =>
-                {
+                Some(last) if change.completes(*last) => {
                     *last = AddressChange { at: last.at, ..change };
                 }
                 _ => changes.push(change),
@@ -186,9 +204,9 @@ pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone) -> Str
     for incident in incidents {
         let began = zone.local(incident.from);
         let ended =
-            incident.until.map_or("ongoing".to_string(), |until| zone.local(until).compact());
+            incident.until.map_or("ongoing".to_string(), |until| zone.local(until).to_string());
         rows.push([
-            began.compact(),
+            began.to_string(),
             ended,
             format_incident_length(incident.length),
             incident.describe(),
@@ -199,7 +217,7 @@ pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone) -> Str
                 .map(|path| [String::new(), String::new(), String::new(), path]),
         );
     }
-    following_table([&format!("BEGAN ({zone})"), "ENDED", "LASTED", "WHAT"], rows)
+    following_table(["BEGAN", "ENDED", "LASTED", "WHAT"], rows)
 }
 
 /// Formats a plain-text table of a site's latest `count_max` addresses, newest first, or nothing if
@@ -212,12 +230,12 @@ pub(crate) fn address_table(site: &SiteReport, count_max: usize, zone: &Zone) ->
     let mut rows = Vec::new();
     for change in changes.iter().rev().take(count_max) {
         rows.push([
-            zone.local(change.at).compact(),
+            zone.local(change.at).to_string(),
             address_text(change.public),
             address_text(change.provider),
         ]);
     }
-    following_table([&format!("SINCE ({zone})"), "PUBLIC ADDRESS", "PROVIDER'S ROUTER"], rows)
+    following_table(["SINCE", "PUBLIC ADDRESS", "PROVIDER'S ROUTER"], rows)
 }
 
 /// Returns the address, or a dash if it is unknown.
@@ -261,24 +279,39 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_becomes_known_is_not_a_change() {
+    fn one_change_is_listed_once_even_if_it_is_learned_in_steps() {
         let mut site = site(&SiteTimeline::default());
-        for (at, public, provider) in [
+        for (second, public, provider) in [
             (1, "", ""),
             (2, "192.0.2.2", ""),
-            (3, "192.0.2.2", "192.0.2.1"),
-            (4, "192.0.2.3", "192.0.2.1"),
+            (100, "192.0.2.2", "192.0.2.1"),
+            (200, "198.51.100.2", "192.0.2.1"),
+            (210, "198.51.100.2", "198.51.100.1"),
+            (300, "198.51.100.3", "198.51.100.1"),
         ] {
             let addresses = LineAddresses {
                 provider: provider.parse().ok(),
                 public: public.parse().ok(),
                 lan: None,
             };
-            site.addresses.push((Wall(at), addresses));
+            site.addresses.push((Wall(second * 1000), addresses));
         }
-        let changes = site.address_changes();
-        let listed: Vec<_> =
-            changes.iter().map(|change| (change.at.0, address_text(change.provider))).collect();
-        assert_eq!(listed, [(2, "192.0.2.1".to_string()), (4, "192.0.2.1".to_string())]);
+        let mut listed = Vec::new();
+        for AddressChange { at, public, provider } in site.address_changes() {
+            listed.push(format!(
+                "{} {} {}",
+                at.0 / 1000,
+                address_text(public),
+                address_text(provider)
+            ));
+        }
+        assert_eq!(
+            listed,
+            [
+                "2 192.0.2.2 192.0.2.1",
+                "200 198.51.100.2 198.51.100.1",
+                "300 198.51.100.3 198.51.100.1"
+            ]
+        );
     }
 }

@@ -168,12 +168,12 @@ fn time_step(span_ms: u64) -> (u64, TimeFormat) {
     (5 * DAY_MS, TimeFormat::Date)
 }
 
-/// Returns the grid spacing in microseconds: the smallest of 10, 20, 50, 100 and so on that makes
+/// Returns the grid spacing in microseconds: the smallest of 10, 20, 30, 50, 100 and so on that makes
 /// the latency axis reach at least `max_us`.
 fn grid_step(max_us: u64) -> u64 {
     let mut power_of_ten = 10;
     loop {
-        for step in [power_of_ten, 2 * power_of_ten, 5 * power_of_ten] {
+        for step in [1, 2, 3, 5].map(|factor| factor * power_of_ten) {
             if GRID_STEPS * step >= max_us {
                 return step;
             }
@@ -206,7 +206,7 @@ mod tests {
     fn the_grid_has_round_steps() {
         assert_eq!(
             [0, 90, 3000, 3001, 6001, 90_000].map(grid_step),
-            [10, 50, 1000, 2000, 5000, 50_000]
+            [10, 30, 1000, 2000, 3000, 30_000]
         );
     }
 }

@@ -17,7 +17,7 @@ const LOSS_BOTTOM: u64 = LOSS_TOP + 48;
 /// The y coordinate of the labels on the time axis.
 const TIME_LABELS_Y: u64 = LOSS_BOTTOM + 22;
 /// The possible upper ends of the loss axis, in percent.
-const LOSS_SCALES: [u64; 4] = [10, 20, 50, 100];
+const LOSS_SCALES: [u64; 5] = [10, 20, 30, 50, 100];
 /// Minimum height of a loss bar in pixels, so that a single lost packet is visible.
 const LOSS_HEIGHT_MIN: u64 = 2;
 /// How many times the highest upper quartile the latency axis covers at most. Slower pings are cut
@@ -188,7 +188,7 @@ mod tests {
     fn every_loss_is_visible_and_unconfirmed_loss_is_kept_apart() {
         let buckets = [bucket(0, 100, false), bucket(1, 1000, false), bucket(25, 100, true)];
         assert_eq!(loss_scale(&buckets[..2]), 10);
-        assert_eq!(loss_scale(&buckets), 50);
+        assert_eq!(loss_scale(&buckets), 30);
         assert_eq!(
             loss_bars(&buckets, 50, |bucket| !bucket.is_unconfirmed()),
             "M0.5 254h1V256h-1z"

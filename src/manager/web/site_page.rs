@@ -12,6 +12,7 @@ use super::query::Query;
 use super::status_page::HOUR;
 use super::{Result, View, line_chart, not_found};
 use crate::base::html::{Html, element, html};
+use crate::base::units::format_incident_length;
 use crate::manager::board::AgentStatus;
 use crate::manager::display::line::{line_class, line_facts, line_hints};
 use crate::manager::display::locations::StateClass;
@@ -101,7 +102,7 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
         line_class(agent),
         heading,
         ("p", Html::default()),
-        element("p", parts.join(" · ")),
+        if parts.is_empty() { Html::default() } else { element("p", parts.join(" · ")) },
     );
 }
 
@@ -155,7 +156,7 @@ fn incident_list(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> 
             IncidentKind::Degraded(_) | IncidentKind::Backup => StateClass::Slow,
         };
         let start = element("a class=\"i\"", time_element(incident.from, view.now, &view.zone));
-        let mut length = format_elapsed(incident.length);
+        let mut length = format_incident_length(incident.length);
         if incident.until.is_none() {
             length += ", ongoing";
         }

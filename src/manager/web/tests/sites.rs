@@ -168,7 +168,7 @@ fn the_page_and_the_reports_give_the_same_account_of_a_line() {
 
     let page = ask(&web, "/site/north-pi");
     for text in
-        ["<rect class=\"down\"", "<rect class=\"muted\"", "50% packet loss</text>", ">18 ms<"]
+        ["<rect class=\"down\"", "<rect class=\"muted\"", "30% packet loss</text>", ">18 ms<"]
     {
         assert!(page.contains(text), "{text}: {page}");
     }

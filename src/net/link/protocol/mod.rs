@@ -11,6 +11,7 @@ pub mod handshake;
 mod parse;
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use std::net::SocketAddr;
 
@@ -179,7 +180,7 @@ pub struct Status {
     /// The state of the agent's LAN and internet connection. Older agents do not send this field.
     pub path: Option<PathState>,
     /// The current evidence about the line. Older agents do not send this field.
-    pub line: Option<LineStatus>,
+    pub line: Option<Arc<LineStatus>>,
     /// The number of targets whose host names can't be resolved. This includes the targets that are
     /// still probed at cached addresses (`stale`).
     pub unresolved: u64,

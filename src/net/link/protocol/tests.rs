@@ -44,7 +44,7 @@ fn every_message() -> Vec<Message> {
         trouble: Some("write /x: no space left on device".into()),
         offline: Some(Wall(1_763_820_000_000)),
         path: Some(PathState { guessing: true, ..PathState::default() }),
-        line: Some(LineStatus { cannot_trace: true, ..LineStatus::default() }),
+        line: Some(LineStatus { cannot_trace: true, ..LineStatus::default() }.into()),
         unresolved: 12,
         stale: vec!["web".parse().unwrap()],
         up: Some(HostUptime { boot: "b".into(), up_ms: 4 }),

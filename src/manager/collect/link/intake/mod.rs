@@ -374,7 +374,7 @@ impl Inner {
         self.shown.offline = status.offline;
         self.shown.http = status.http;
         self.shown.path = status.path;
-        self.shown.line = status.line;
+        self.shown.line = status.line.as_deref().copied();
         self.shown.unresolved = status.unresolved;
         self.shown.stale.clone_from(&status.stale);
         let listed = self.listed_capabilities.clone();
