@@ -4,6 +4,9 @@
 //! The agent excuses only public addresses. Whether another target failed because of the line
 //! becomes clear afterwards: it stopped with the line, and returned soon after it. Until then its
 //! state is unknown. If it stays down, or was failing before, its whole outage counts.
+//!
+//! An outage of the LAN or the host hides the line, and often takes the tunnel down by itself, so it
+//! counts as a cut too.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -21,6 +24,8 @@ pub(crate) const RETURNS_WITHIN: Duration = Duration::from_secs(120);
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// The uncertainty of the start of a cut, in addition to the time between two pings.
 const START_TOLERANCE: Duration = Duration::from_secs(2);
+/// The time that the agent needs to confirm a cut, in addition to three rounds of pings.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The faults that an agent has measured in its own network. Both lists are sorted and disjoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,12 +34,15 @@ pub(crate) struct NetworkFaults {
     pub lan: Vec<Suppression>,
 }
 
-/// An outage of the line, together with any outage of the LAN or the host that adjoins it.
+/// An uninterrupted series of outages of the line, the LAN or the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Cut {
     pub span: Span,
     /// The agent's own address at the time. Older agents don't record it.
     pub agent: Option<IpAddr>,
+    /// Whether the first outage is not the line's. The line may then have failed a little earlier,
+    /// before the agent could confirm it.
+    pub is_start_hidden: bool,
 }
 
 /// What decides whether a target is behind the line.
@@ -57,17 +65,29 @@ impl Candidate<'_> {
         target.zip(agent).is_some_and(|(target, agent)| is_in_other_subnet(target, agent))
     }
 
-    /// Returns whether an outage that started at `from` began with `cut`. The target had last been
-    /// up until `up_until`.
-    fn stopped_with(&self, cut: &Cut, from: Wall, up_until: Wall) -> bool {
-        let Rules { interval, needs_line, .. } = *self.rules.at(from);
-        let tolerance = interval.min(PING_INTERVAL_MAX) + START_TOLERANCE;
-        // A target that still responded well into the cut doesn't depend on the line, unless that is
-        // known. A name server, for example, responds until its cache expires.
-        let is_prompt = up_until <= cut.span.from.after(interval + tolerance);
-        from.after(tolerance) >= cut.span.from
-            && (is_prompt || needs_line == Some(true))
-            && self.needs_line(cut.agent, from)
+    /// Returns the index of the cut with which an outage began, if any. The outage started at
+    /// `from`, and the target had last been up until `up_until`.
+    fn stopped_with(&self, cuts: &[Cut], from: Wall, up_until: Wall) -> Option<usize> {
+        let Rules { interval, needs_line, down_after, .. } = *self.rules.at(from);
+        let ping_interval = interval.min(PING_INTERVAL_MAX);
+        let tolerance = ping_interval + START_TOLERANCE;
+        let hidden_tolerance = tolerance + 2 * ping_interval + CONFIRMED_WITHIN;
+        // Failures that are too few for an outage leave the target up until its results break off.
+        let probes = if up_until < from { down_after } else { 1 };
+        let stops_within = interval.saturating_mul(probes) + tolerance;
+
+        let first = cuts.partition_point(|cut| cut.span.until <= up_until);
+        let end = cuts.partition_point(|cut| cut.span.from <= from.after(hidden_tolerance));
+        (first..end).rev().find(|index| {
+            let cut = &cuts[*index];
+            let tolerance = if cut.is_start_hidden { hidden_tolerance } else { tolerance };
+            // A target that still responded well into the cut doesn't depend on the line, unless
+            // that is known. A name server, for example, responds until its cache expires.
+            let is_prompt = up_until <= cut.span.from.after(stops_within);
+            from.after(tolerance) >= cut.span.from
+                && (is_prompt || needs_line == Some(true))
+                && self.needs_line(cut.agent, from)
+        })
     }
 }
 
@@ -100,14 +120,13 @@ pub(super) fn excuse(
     let mut excused = Vec::new();
     let mut until = None;
     for outage in timeline.outages() {
-        let later = &cuts[cuts.partition_point(|cut| cut.span.until <= outage.from)..];
-        let Some(cut) = later.first() else { break };
-        if !target.stopped_with(cut, outage.from, up_until(timeline, outage.from)) {
+        let Some(first) = target.stopped_with(cuts, outage.from, up_until(timeline, outage.from))
+        else {
             continue;
-        }
+        };
         // The return is noticed only by the next probe.
         let grace = RETURNS_WITHIN + target.rules.at(outage.from).interval;
-        let deadline = return_deadline(later, grace);
+        let deadline = return_deadline(&cuts[first..], grace);
         if outage.until == Span::ALL.until && now < deadline {
             until = Some(deadline);
         } else if outage.until > deadline {
@@ -176,6 +195,7 @@ mod tests {
         let cut = |&(from, until): &(u64, u64)| Cut {
             span: Span { from: at(from), until: at(until) },
             agent: "192.168.1.5".parse().ok(),
+            is_start_hidden: false,
         };
         let excused =
             excuse(&timeline, &target, &cuts.iter().map(cut).collect::<Vec<_>>(), at(1000))?;
@@ -217,6 +237,50 @@ mod tests {
             ("the line is down", (805, NEVER), &[(800, NEVER)], Some(Some(at(NEVER)))),
         ] {
             assert_eq!(verdict((VPN, None), outage, cuts), expected, "{what}");
+        }
+    }
+
+    /// Each letter is ten seconds. The target is up (`u`), down (`d`) or unknown (`?`), and the site
+    /// has an outage of its line (`L`) or its LAN (`N`).
+    #[test]
+    fn outages_of_the_lan_around_a_cut_blame_no_healthy_target() {
+        for (what, site, target, counts) in [
+            ("while reconnecting", ".LLLL..NN.....", "udddddd??dddu", false),
+            ("hiding the whole cut", ".NNNNN........", "u?????ddddddu", false),
+            ("before the cut is confirmed", "....NNNL......", "uddd???dddddu", false),
+            ("before the target is down", ".LLLNNN.......", "uuuu???dddddu", false),
+            ("failing long before", ".....NNN......", "udddd???ddddu", true),
+            ("responding in between", ".LLLL..NN.....", "udddddd??uddu", true),
+            ("staying down", ".NN...............", "u??ddddddddddddddu", true),
+        ] {
+            let state = |letter| match letter {
+                'u' => State::Up,
+                'd' => State::Down,
+                _ => State::Unknown,
+            };
+            let mut changes: Vec<_> =
+                (0..).step_by(10).map(at).zip(target.chars().map(state)).collect();
+            changes.dedup_by_key(|(_, state)| *state);
+            let timeline = Timeline { changes: changes.into(), ..Timeline::default() };
+
+            let mut cuts = Vec::new();
+            let mut from = 0;
+            for run in site.as_bytes().chunk_by(|a, b| (*a == b'.') == (*b == b'.')) {
+                let until = from + 10 * run.len() as u64;
+                cuts.extend((run[0] != b'.').then_some(Cut {
+                    span: Span { from: at(from), until: at(until) },
+                    agent: "192.168.1.5".parse().ok(),
+                    is_start_hidden: run[0] == b'N',
+                }));
+                from = until;
+            }
+
+            let rules = Versioned::default();
+            let literal = Versioned::new(VPN.parse().ok(), Vec::new());
+            let target = Candidate { rules: &rules, literal: &literal, resolved: None };
+            let changes = excuse(&timeline, &target, &cuts, at(1000))
+                .map_or(timeline.changes.to_vec(), |excused| excused.changes);
+            assert_eq!(changes.iter().any(|(_, state)| *state == State::Down), counts, "{what}");
         }
     }
 

@@ -405,15 +405,19 @@ pub(crate) fn network_faults(histories: &[&SiteRecords], now: Wall) -> NetworkFa
         Spans::new(matching.map(SiteOutage::span).collect())
     };
     let line = periods(SiteCause::Line);
+    let lan = periods(SiteCause::Lan);
+    let host = periods(SiteCause::Host);
     let mut faults = NetworkFaults::default();
     for span in Spans::new(outages.iter().map(SiteOutage::span).collect()).iter() {
-        if line.within(span).next().is_some() {
-            let mut addresses =
-                histories.iter().map(|records| records.line.last_addresses(span.until));
-            faults.cuts.push(Cut { span, agent: addresses.find_map(|addresses| addresses.lan) });
+        let includes = |periods: &Spans| periods.within(span).next().is_some();
+        let agent =
+            histories.iter().find_map(|records| records.line.last_addresses(span.until).lan);
+        // The records of older agents, which have no address, keep their verdicts.
+        if includes(&line) || (agent.is_some() && (includes(&lan) || includes(&host))) {
+            faults.cuts.push(Cut { span, agent, is_start_hidden: !line.contains(span.from) });
         }
     }
-    for span in periods(SiteCause::Lan).iter() {
+    for span in lan.iter() {
         faults.lan.push(Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span });
     }
     faults

@@ -1,6 +1,7 @@
 //! Tests site timelines on scripted records. All times are in seconds.
 
 use super::*;
+use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::record::{Body, GapReason, Record, SkipReason, TargetSummary};
 use crate::model::{Epoch, Name, PathFault, PathState, Phases, Sample};
 
@@ -364,6 +365,26 @@ fn anchors_replace_guesses_but_not_measurements() {
             "lan 101-208",
         ),
     ]);
+}
+
+#[test]
+fn outages_of_the_lan_and_the_host_are_cuts_unless_the_agent_is_older() {
+    for is_older in [false, true] {
+        let mut script = Script::default();
+        script.start(0, "a", 500).probe(0, 100);
+        if !is_older {
+            let addresses = LineAddresses { lan: "10.0.0.2".parse().ok(), ..Default::default() };
+            script.records.line.apply(&LineEvidence::Addresses(addresses), at(0), 0);
+        }
+        script.path(130, None, Some(105)).path(170, None, None);
+        script.path(230, Some(205), None).path(270, None, None).probe(280, 300);
+        script.start(400, "b", 5).probe(400, 500).start(600, "b", 205).probe(600, 700);
+
+        let cuts = network_faults(&[&script.records], at(700)).cuts;
+        let cuts: Vec<_> = cuts.iter().map(|cut| (cut.span, cut.is_start_hidden)).collect();
+        let all = [(span(105, 170), false), (span(205, 270), true), (span(310, 400), true)];
+        assert_eq!(cuts, all[..if is_older { 1 } else { 3 }]);
+    }
 }
 
 #[test]
