@@ -144,7 +144,14 @@ impl<T> PathMonitor<T> {
         if self.is_cut_off(held.scope) || held.started < self.recovered(held.scope) {
             return Some(true);
         }
-        if self.counted(target) >= CONFIRMED_AFTER { Some(false) } else { None }
+        let confirmed_after =
+            if self.is_behind_lossy_line(target) { LOSSY_MISSES_MIN } else { CONFIRMED_AFTER };
+        if self.counted(target) >= confirmed_after { Some(false) } else { None }
+    }
+
+    fn is_behind_lossy_line(&self, target: usize) -> bool {
+        let address = self.peers.targets[target].as_ref().and_then(|peer| peer.address);
+        self.meter.is_lossy() && address.is_some_and(|address| self.is_outside_lan(address))
     }
 
     /// Returns how many consecutive unanswered probes were attributed to `target` rather than to
@@ -259,14 +266,13 @@ impl<T> PathMonitor<T> {
         held: &mut Held<T>,
         later: &VecDeque<Held<T>>,
     ) -> Option<bool> {
-        let address = self.peers.targets[target].as_ref().and_then(|peer| peer.address);
-        let crosses_line = address.is_some_and(|address| self.is_outside_lan(address));
-        if !self.meter.is_lossy() || !crosses_line || self.counted(target) > 0 {
+        if !self.is_behind_lossy_line(target) {
             return Some(false);
         }
         let later_misses = later.iter().take_while(|next| next.response != Response::Answered);
         let misses = 1 + later_misses.count();
-        if misses >= LOSSY_MISSES_MIN as usize {
+        // The first failures may have been counted before the loss was noticed.
+        if self.counted(target) as usize + misses >= LOSSY_MISSES_MIN as usize {
             return Some(false);
         }
         if misses <= later.len() {

@@ -153,8 +153,13 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    fn report_trace(&mut self, path: TracedPath) {
-        if !path.hops.is_empty() {
+    fn report_trace(&mut self, mut path: TracedPath) {
+        // A trace that gets through was made after the outage, or over the backup line.
+        let is_complete = path.hops.last().is_some_and(|hop| hop.address == path.destination);
+        if is_complete && !self.meter.is_degraded() {
+            path.subjects.retain(|subject| *subject != Subject::Line);
+        }
+        if !path.hops.is_empty() && !path.subjects.is_empty() {
             self.actions.push_back(Action::Trace(path));
         }
     }

@@ -339,6 +339,7 @@ impl<T> PathMonitor<T> {
             self.update_standing(&observation, address, now);
             if response == Response::Answered {
                 self.end_trace(Subject::Target(target));
+                self.references.record_target_answer(address.ip, started);
                 self.record_answer(address.scope, started, now);
                 self.search_if_due(address, now);
             }

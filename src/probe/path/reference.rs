@@ -293,6 +293,14 @@ impl ReferencePoints {
         self.outer.record_passage(sent);
     }
 
+    /// Records that the target at `ip` answered a probe that was sent at `sent`. If that is the
+    /// gateway, it is up, even if it drops the pings that it has no route for.
+    pub fn record_target_answer(&mut self, ip: IpAddr, sent: Mono) {
+        if self.gateway.router == Some(ip) {
+            self.gateway.replied = self.gateway.replied.max(Some(sent));
+        }
+    }
+
     /// Returns whether to start searching for the ISP's router. The search would send pings with
     /// increasing TTLs towards `address`, which is known to respond.
     pub fn wants_search(&self, address: IpAddr, now: Mono) -> bool {

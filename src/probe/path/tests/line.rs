@@ -552,6 +552,17 @@ fn each_failure_is_traced_once_and_at_most_one_a_minute() {
 }
 
 #[test]
+fn a_trace_that_gets_through_is_not_kept_for_an_outage() {
+    for length_s in 15..45 {
+        let cuts = std::iter::once(200..200 + length_s).collect();
+        let line = Line { cuts, length_s: 400, ..Line::new(&[host(WEB, 22)]) };
+        for (_, path) in line.run(1).traces {
+            assert_ne!(path.hops.last().unwrap().address, path.destination, "{length_s}s");
+        }
+    }
+}
+
+#[test]
 fn a_ping_that_reports_no_routers_cannot_trace() {
     let hosts = [Host { down: 100..600, ..host(WEB, 22) }];
     let log = Line { reports_routers: false, ..Line::new(&hosts) }.run(1);

@@ -357,6 +357,31 @@ fn a_silent_gateway_is_the_lan_only_if_nothing_answers() {
 }
 
 #[test]
+fn a_gateway_that_answers_as_a_target_is_not_silent() {
+    let mut monitor = PathMonitor::<()>::default();
+    let gateway = ip("192.168.1.1");
+    monitor.reset_target(0, true);
+    monitor.reset_target(1, true);
+    let mut faults = Vec::new();
+    for second in 1..200 {
+        let now = Mono(second * S);
+        let has_route = second < 100;
+        if second % 5 == 0 {
+            monitor.record_result(observation(0, ip("203.0.113.5"), has_route, now), (), now);
+            monitor.record_result(observation(1, gateway, true, now), (), now);
+        }
+        for ping in monitor.take_pings(now) {
+            let router = if ping.ttl == 1 { gateway } else { ip("198.51.100.1") };
+            let reply = if has_route { HopReply::TimeExceeded(router) } else { HopReply::Lost };
+            monitor.record_ping(&ping, reply, now);
+        }
+        monitor.advance(now);
+        faults.extend(monitor.summary().findings.line.map(|fault| fault.evidence));
+    }
+    assert_eq!(faults.first(), Some(&PathEvidence::Provider));
+}
+
+#[test]
 fn the_lan_and_the_line_fail_and_recover_independently() {
     let addresses = [DEVICES, ONE_HOSTER].concat();
     for (routers, lan, line) in
