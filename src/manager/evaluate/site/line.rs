@@ -24,6 +24,8 @@ const RECENT: Duration = Duration::from_secs(300);
 const RECENT_MAX: usize = 64;
 /// How long a restarted agent may need to confirm that the line is still degraded.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(300);
+/// An agent reports that its line has recovered once the loss has been low for this long.
+const RECOVERY: Duration = Duration::from_secs(300);
 /// A degraded period ends if the line is not measured for this long.
 const UNMEASURED_MAX: Duration = Duration::from_secs(600);
 /// How long after the end of a problem its trace may still be running.
@@ -335,8 +337,35 @@ impl LineRecords {
         }
 
         self.recent.push_back((at, *quality));
+        if was_degraded && self.degraded_since().is_none() {
+            self.drop_recovery(at.before(RECOVERY));
+        }
         while self.recent.len() > RECENT_MAX || at.since(self.recent[0].0) > RECENT {
             self.recent.pop_front();
+        }
+    }
+
+    /// Moves the end of the last degraded period back to `until`, if the loss was much lower from
+    /// then on. It may not have been, because a period also ends when the threshold is changed.
+    fn drop_recovery(&mut self, until: Wall) {
+        let (Some(span), Some(loss)) = (self.degraded.last_mut(), self.losses.last_mut()) else {
+            return;
+        };
+        let mut recovery = QualitySummary::default();
+        for (at, quality) in self.recent.iter().filter(|(at, _)| *at > until) {
+            let part = part_after(quality, *at, until);
+            // The losses of the record that spans the end came before it.
+            let lost = if part.ms < quality.ms { 0 } else { quality.lost };
+            recovery.add(&LineQuality { lost, ..part });
+        }
+        let measured_ms = loss.measured_ms.saturating_sub(recovery.confirmed.1);
+        let lost_ms = loss.lost_ms.saturating_sub(recovery.confirmed.0).min(measured_ms);
+        let lossy = PeriodLoss { until, measured_ms, lost_ms, ..*loss };
+        let [before, after] =
+            [lossy.loss(), recovery.confirmed].map(|loss| loss.hundredths().unwrap_or(0));
+        if until > span.from && 2 * after < before {
+            span.until = until;
+            *loss = lossy;
         }
     }
 
@@ -534,6 +563,21 @@ mod tests {
             records.apply(&LineEvidence::Quality(quality), minute(number), 0);
         }
         assert_eq!(records.losses[0].loss().hundredths(), Some(2_000));
+    }
+
+    #[test]
+    fn the_wait_for_a_recovery_is_not_part_of_the_degraded_period() {
+        for (last_lost, period, hundredths) in [(0, "1-5", 3_000), (3, "1-10", 3_000)] {
+            let mut records = LineRecords::default();
+            for number in 2..=10 {
+                let lost = if number <= 5 { 3 } else { last_lost };
+                let degraded = (number < 10).then_some(minute(1));
+                let quality = LineQuality { degraded, ..quality(10, lost) };
+                records.apply(&LineEvidence::Quality(quality), minute(number), 0);
+            }
+            assert_eq!(minutes(&records.degraded(minute(10))), period);
+            assert_eq!(records.losses[0].loss().hundredths(), Some(hundredths));
+        }
     }
 
     #[test]
