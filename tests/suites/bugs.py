@@ -96,7 +96,7 @@ def write_patched_copy(bugs):
 
 def build():
     """Builds the copy's unit tests and returns the path of the executable."""
-    command = ["cargo", "test", "--profile", "torture", "--lib", "--no-run", "--message-format", "json-render-diagnostics"]
+    command = ["cargo", "test", "--profile", "unit", "--lib", "--no-run", "--message-format", "json-render-diagnostics"]
     result = subprocess.run(command, cwd=COPY, stdout=subprocess.PIPE, text=True)
     if result.returncode != 0:
         sys.exit("the patched source does not compile: update bugs.txt")

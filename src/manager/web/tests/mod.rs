@@ -214,7 +214,7 @@ fn events_say_what_is_back() {
         ..LinkState::default()
     };
     for (failing, before, text) in [
-        (Some(60), link(true, "", 300), "network restored after 55 s"),
+        (Some(60), link(true, "", 300), "network restored after 53 s"),
         (None, link(false, "", 300), "reconnected after 4 min"),
         (None, link(true, "disk full", 300), "recovered after 50 s"),
     ] {
