@@ -119,11 +119,13 @@ pub(super) fn excuse(
 ) -> Option<Excused> {
     let mut excused = Vec::new();
     let mut until = None;
+    let mut last_cut: Option<usize> = None;
     for outage in timeline.outages() {
-        let Some(first) = target.stopped_with(cuts, outage.from, up_until(timeline, outage.from))
-        else {
-            continue;
-        };
+        // A target that stopped with a cut may respond in a lull that the agent doesn't notice.
+        let same_cut = last_cut.filter(|index| cuts[*index].span.contains(outage.from));
+        let new_cut = target.stopped_with(cuts, outage.from, up_until(timeline, outage.from));
+        last_cut = new_cut.or(same_cut);
+        let Some(first) = last_cut else { continue };
         // The return is noticed only by the next probe.
         let grace = RETURNS_WITHIN + target.rules.at(outage.from).interval;
         let deadline = return_deadline(&cuts[first..], grace);
@@ -249,6 +251,7 @@ mod tests {
             ("hiding the whole cut", ".NNNNN........", "u?????ddddddu", false),
             ("before the cut is confirmed", "....NNNL......", "uddd???dddddu", false),
             ("before the target is down", ".LLLNNN.......", "uuuu???dddddu", false),
+            ("after a lull in the cut", ".LLLLLLLLLLL..", "udddduuddddduu", false),
             ("failing long before", ".....NNN......", "udddd???ddddu", true),
             ("responding in between", ".LLLL..NN.....", "udddddd??uddu", true),
             ("staying down", ".NN...............", "u??ddddddddddddddu", true),

@@ -70,25 +70,22 @@ pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
 /// Returns whether an outage of a healthy `server` is one of the mistakes that tcpmon still makes.
 fn is_known_limit(world: &World, server: Object, span: Span) -> bool {
     let begins_within = |fault: &&Fault| span.contains(wall(fault.from).after(EDGE));
-    let overlaps = |fault: &&Fault| span_of(fault).overlap(span).is_some();
     // Loss excuses nothing until it has been noticed.
     let is_onset = world.loss.as_ref().is_some_and(|(_, lossy)| {
         Object::Line.cuts_off(server)
             && (wall(lossy.start)..wall(lossy.start.after(2 * EDGE))).contains(&span.from)
     });
-    // The time that a tunnel gets after a cut keeps running while the power or the LAN is down.
+    // While the line is down, a brief failure of the switch can be taken for that of a device.
     let has_cut = world.faults.iter().any(|fault| {
         matches!(fault.object, Object::Line | Object::Portal)
             && (wall(fault.from)..wall(fault.until.after(EDGE))).contains(&span.from)
     });
-    let mut nearer = world.faults.iter().filter(|fault| fault.object < Object::Line);
-    let is_tunnel_late = server == Object::Vpn && has_cut && nearer.any(|fault| overlaps(&fault));
-    // While the line is down, a brief failure of the switch can be taken for that of a device.
     let is_brief_switch = has_cut
+        && matches!(server, Object::Device(_))
         && world.faults.iter().filter(begins_within).any(|fault| {
             fault.object == Object::Switch && fault.until.since(fault.from) < 2 * EDGE
         });
-    is_onset || is_tunnel_late || is_brief_switch
+    is_onset || is_brief_switch
 }
 
 /// Returns whether the agent can see three networks stop because of a portal: it lasts long enough
