@@ -225,13 +225,26 @@ impl CommonLoss {
 
     /// Counts the packets that no quality record has included yet.
     pub fn unreported(&self, with_extra: bool) -> Count {
+        let lossy_alone = self.lossy_alone();
         let mut count = Count::default();
-        for packet in &self.packets {
+        for packet in
+            self.packets.iter().filter(|packet| Some(usize::from(packet.point)) != lossy_alone)
+        {
             if !packet.is_reported && (with_extra || !packet.is_extra) {
                 count.add(packet);
             }
         }
         count
+    }
+
+    /// Returns the point that has lost several packets while the others have lost none. That shows
+    /// much sooner than a significant difference, and such loss is not common to the points.
+    fn lossy_alone(&self) -> Option<usize> {
+        let counts = count_by_point(&self.packets);
+        let all = Count::sum(&counts);
+        counts
+            .iter()
+            .position(|count| count.lost >= 2 && count.lost == all.lost && count.sent < all.sent)
     }
 
     pub fn last_loss(&self) -> Option<Mono> {
@@ -297,5 +310,20 @@ mod tests {
         log.mark_reported(now);
         log.add(0, Mono(3), false, false);
         assert_eq!(log.common(now).unreported(false), Count { sent: 2, lost: 1 });
+    }
+
+    #[test]
+    fn loss_at_one_point_alone_is_not_reported() {
+        for (lossy_points, lost) in [([1, 1], 0), ([1, 2], 2)] {
+            let mut log = PacketLog::default();
+            for round in 0..6 {
+                for point in 0..3 {
+                    let is_lost =
+                        [(1, lossy_points[0]), (3, lossy_points[1])].contains(&(round, point));
+                    log.add(point, Mono(round * 10_000_000), is_lost, false);
+                }
+            }
+            assert_eq!(log.common(Mono(MINUTE_US)).unreported(false).lost, lost);
+        }
     }
 }
