@@ -159,6 +159,7 @@ impl SiteReport {
                 _ => changes.push(change),
             }
         }
+        changes.dedup_by_key(|change| (change.public, change.provider));
         changes
     }
 }

@@ -189,8 +189,8 @@ impl<'w> Accountant<'w> {
             explanations.push(explanation(*cause, widened(periods, margin), None));
         }
         // A target behind the line stays excused while it returns.
-        let line_outages = self.site_outages(target, &[SiteCause::Line]);
-        let returning = line_outages
+        let cuts = self.site_outages(target, &[SiteCause::Line, SiteCause::Lan, SiteCause::Host]);
+        let returning = cuts
             .iter()
             .map(|span| Span { until: span.until.after(RETURNS_WITHIN + margin), ..span });
         explanations.extend([
