@@ -153,6 +153,34 @@ mod tests {
     use crate::sys::files;
 
     #[test]
+    fn a_damaged_key_locks_out_only_its_agent() {
+        let _time = time::start(1);
+        for damaged in ["", "tcpmon-key agent attic own AAAA"] {
+            let dir = tempfile::tempdir().unwrap();
+            let attic: Name = "attic".parse().unwrap();
+            invitations::lock_out(dir.path(), &attic).unwrap();
+            let key_file = invitations::key_file(dir.path(), &attic);
+            files::replace(&key_file, damaged.as_bytes()).unwrap();
+            let path = dir.path().join("fleet.json");
+            files::replace(
+                &path,
+                br#"{"local":false,"agents":[{"name":"attic","dials_in":true}]}"#,
+            )
+            .unwrap();
+
+            let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
+            core.load(&path).unwrap();
+            assert!(core.link_named(&attic).unwrap().key_file.is_some());
+            assert_eq!(
+                std::fs::read(key_file.with_extension("key.bad")).unwrap(),
+                damaged.as_bytes()
+            );
+            let events = core.board().events_after(0);
+            assert!(events.iter().any(|event| event.text.ends_with("invite attic")), "{events:?}");
+        }
+    }
+
+    #[test]
     fn an_invited_agent_is_on_the_board_once_it_has_joined() {
         let _time = time::start(1);
         let dir = tempfile::tempdir().unwrap();

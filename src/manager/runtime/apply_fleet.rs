@@ -125,6 +125,9 @@ impl Core {
         existing: Option<&Arc<Link>>,
     ) -> Result<Arc<Link>> {
         let name = &agent.name;
+        if let Some(notice) = invitations::replace_damaged_key(self.data(), agent)? {
+            self.notice(notice);
+        }
         let key_file = invitations::open_keys(self.data(), fleet, agent)?;
 
         let state = match existing {

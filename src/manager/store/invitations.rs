@@ -14,10 +14,10 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::manager::{fleet_file, pins};
 use crate::model::config::{Contact, Fleet, FleetAgent};
-use crate::model::key::Key;
+use crate::model::key::{self, Key};
 use crate::model::{KeyId, Name, Wall};
 use crate::sys::clock;
-use crate::sys::files::{self, KeyFile, KeyHolder};
+use crate::sys::files::{self, KeyFile, KeyHolder, StateFile};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -159,6 +159,23 @@ pub(crate) fn record_revoked(data: &Path, agent: &Name, keys: &[Key]) -> Result<
     let lines: String = ids.iter().map(|id| id.to_string() + "\n").collect();
     files::ensure_dir(&data.join("keys"))?;
     files::replace(&file(data, agent, REVOKED), lines.as_bytes())
+}
+
+/// If the key that `agent` received when it joined is damaged, keeps the file as `.bad` and locks the
+/// agent out, so that the other agents can still be served. Returns a notice in that case.
+pub(crate) fn replace_damaged_key(data: &Path, agent: &FleetAgent) -> Result<Option<String>> {
+    let Some(path) = key_file_of(data, agent) else { return Ok(None) };
+    let bytes = files::read_private(&path, "key file", key::FILE_BYTES_MAX)?;
+    if key::parse_file(&bytes).is_ok_and(|keys| !keys.is_empty()) {
+        return Ok(None);
+    }
+    let kept = StateFile::new(path, "a key").keep_copy()?;
+    let name = &agent.name;
+    lock_out(data, name)?;
+    Ok(Some(format!(
+        "the key of agent {name} is damaged, and is kept as {}; to reconnect the agent, run tcpmon-manager invite {name}",
+        kept.display()
+    )))
 }
 
 /// Opens the file with the keys of `agent`, or returns `None` if it has none.

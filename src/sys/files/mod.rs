@@ -53,6 +53,7 @@ pub use mount_watch::{check_dir_identity, watch_data_dir};
 pub(crate) use procfs::own_lans;
 pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
+pub(crate) use secret::read_private;
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
 pub(crate) use state_file::StateFile;
 pub use temp_dir::TempDir;
