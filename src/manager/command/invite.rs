@@ -337,7 +337,7 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let data = dir.path();
             let path = data.join("fleet.json");
-            files::write_keys(&data.join("stolen.key"), &[stolen.clone()]).unwrap();
+            files::write_keys(&data.join("stolen.key"), std::slice::from_ref(&stolen)).unwrap();
             files::write_keys(&data.join("both.key"), &[stolen.clone(), fresh.clone()]).unwrap();
             let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
             let load = |key_file: &str| {
