@@ -113,6 +113,7 @@ impl Prober {
     /// targets.
     pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
         let mut shortest_interval = INTERVAL_MAX;
+        let is_network_suspect = pool.path.suspects_own_network();
         for (index, target) in pool.schedule.targets().enumerate() {
             if let Some(target) = target.filter(|target| target.kind.uses_network()) {
                 shortest_interval = shortest_interval.min(target.interval);
@@ -122,8 +123,12 @@ impl Prober {
             }
             // The target was removed or changed. Some of its failed results may still be buffered,
             // waiting to be attributed to either the target or the agent's network. That can no
-            // longer be decided, so record them now.
-            for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
+            // longer be decided, so record them now, and give the target the benefit of a doubt.
+            for (job, mut sample) in pool.path.reset_target(index, target.is_some_and(is_evidence))
+            {
+                if is_network_suspect && sample.is_unresponsive() {
+                    mark_cause(&mut sample, true);
+                }
                 self.recorder.record_result(&job.target, sample, job.started);
             }
         }

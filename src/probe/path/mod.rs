@@ -304,6 +304,11 @@ impl<T> PathMonitor<T> {
         self.is_cut_off(self.peers.manager_scope.unwrap_or(AddressScope::Public))
     }
 
+    /// Returns whether the LAN or the line will count as down unless a response arrives soon.
+    pub fn suspects_own_network(&self) -> bool {
+        self.lan.suspected.is_some() || self.line.suspected.is_some()
+    }
+
     pub fn next_action(&mut self) -> Option<Action<T>> {
         self.actions.pop_front()
     }
