@@ -29,6 +29,8 @@ pub(super) const OUTAGE_RUN_MIN: usize = 5;
 const WORSE_Z_MIN: f64 = 3.5;
 /// The fewest losses for which the normal approximation of that comparison is good enough.
 const WORSE_LOST_MIN: u64 = 3;
+/// The highest probability of all losses hitting one point by chance at which that point is left out.
+const ALONE_BY_CHANCE_MAX: f64 = 0.02;
 const MINUTE_US: u64 = 60_000_000;
 
 #[derive(Debug, Clone, Copy)]
@@ -237,14 +239,15 @@ impl CommonLoss {
         count
     }
 
-    /// Returns the point that has lost several packets while the others have lost none. That shows
-    /// much sooner than a significant difference, and such loss is not common to the points.
+    /// Returns the point that has had all the losses, if that is unlikely to be chance. It shows
+    /// sooner than a significant difference between two points.
     fn lossy_alone(&self) -> Option<usize> {
         let counts = count_by_point(&self.packets);
         let all = Count::sum(&counts);
-        counts
-            .iter()
-            .position(|count| count.lost >= 2 && count.lost == all.lost && count.sent < all.sent)
+        counts.iter().position(|count| {
+            let share = count.sent as f64 / all.sent as f64;
+            count.lost == all.lost && share.powf(count.lost as f64) < ALONE_BY_CHANCE_MAX
+        })
     }
 
     pub fn last_loss(&self) -> Option<Mono> {
@@ -314,16 +317,23 @@ mod tests {
 
     #[test]
     fn loss_at_one_point_alone_is_not_reported() {
-        for (lossy_points, lost) in [([1, 1], 0), ([1, 2], 2)] {
+        for (losses, reported) in [
+            (&[(1, 1), (3, 1), (5, 1)][..], 0),
+            (&[(1, 1), (3, 1)], 2),
+            (&[(1, 1), (3, 2), (5, 1)], 3),
+        ] {
             let mut log = PacketLog::default();
-            for round in 0..6 {
-                for point in 0..3 {
-                    let is_lost =
-                        [(1, lossy_points[0]), (3, lossy_points[1])].contains(&(round, point));
-                    log.add(point, Mono(round * 10_000_000), is_lost, false);
+            for round in 0..12 {
+                for point in 0..4 {
+                    log.add(
+                        point,
+                        Mono(round * 4_000_000),
+                        losses.contains(&(round, point)),
+                        false,
+                    );
                 }
             }
-            assert_eq!(log.common(Mono(MINUTE_US)).unreported(false).lost, lost);
+            assert_eq!(log.common(Mono(MINUTE_US)).unreported(false).lost, reported, "{losses:?}");
         }
     }
 }
