@@ -7,8 +7,7 @@
 //!
 //! - If an assignment includes the result's time, that assignment is used.
 //! - Otherwise the previous assignment is used, if its target is still assigned to the agent. In
-//!   this case the agent had not yet received the target's new name or address. A result from
-//!   the old address is dropped if the target has also moved to another group.
+//!   this case the agent had not yet received the target's new name or address.
 //! - Otherwise the next assignment is used, unless the agent merely kept probing a target that was
 //!   no longer assigned to it. Results can precede their assignment on a standby manager, and after
 //!   a restore.
@@ -476,10 +475,7 @@ impl<'m> Assignments<'m> {
         let Some(previous) = previous else {
             return next.map_or(Outcome::Unassigned, |next| next.outcome(at));
         };
-        let current = previous.target.version_at(at);
-        let is_of_other_group =
-            current.group != previous.version.group && current.state.address != probing.address;
-        if !is_of_other_group && self.matcher.assigned(previous.target).contains(at) {
+        if self.matcher.assigned(previous.target).contains(at) {
             return previous.outcome(at);
         }
         // Attribute the record to the next assignment only if the agent started probing after the

@@ -209,13 +209,6 @@ fn results_are_matched_by_agent_name_and_address() {
         (&swap, "+1@1000 1500 2500 +2@2600 2700", "b b a"),
         (&["a 1", "", "a 2"], "+1@1000 3500 +2@3600 3700", "- a"),
         (&["a 1", "", "a 1"], "+1@1000 1500 =1@2200 2500 3500", "a - a"),
-        (&["a 1 group=g, b 3 group=g", "a 1 group=h, b 3 group=g"], "+1@1000 1500 2500", "a a"),
-        // The new group must not learn the old address.
-        (
-            &["a 1 group=g, b 3 group=g", "a 2 group=h, b 3 group=g"],
-            "+1@1000 1500 2500 +2@2600 2700",
-            "a - a",
-        ),
         // Its clock is set back.
         (&swap, "+2@2000 2500 1500 5", "a a a"),
         // Without a `began` record, the address is the one of the first result's time.
