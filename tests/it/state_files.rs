@@ -81,14 +81,12 @@ fn start_both(site: &Site) -> (Running, Running) {
     let mut agent = start_agent(site);
     let address = agent.listening();
     let server = site.ports[0];
-    // The receiver is not a program, because a child process that is just starting would hold the
-    // directory's lock for a moment after its manager has been killed.
     let fleet = format!(
         r#"{{"agents":[{{"name":"{NAME}","address":"{address}"}}],
             "groups":[{{"name":"site","agents":["{NAME}"]}}],
             "targets":[{{"name":"web","address":"{server}","interval":"200ms","group":"site"}},
                 {{"name":"job","heartbeat":"1h","group":"site"}}],
-            "alerts":[{{"name":"{NAME}","webhook":"http://{server}/hook"}}],
+            "alerts":[{{"name":"{NAME}","run":["true"]}}],
             "export":[{{"name":"{NAME}","influx":"http://{server}/write"}}]}}"#
     );
     fs::write(site.path("fleet.json"), fleet).unwrap();

@@ -20,17 +20,25 @@ pub const CONTROL_SOCKET: &str = "control";
 
 pub use system::{DirLock, still_locks};
 
-/// Locks an existing directory. Fails without blocking if another process holds the lock.
+/// How often a lock that is taken is tried, and the time between those tries.
+const LOCK_TRIES: u32 = 50;
+const LOCK_RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
+
+/// Locks an existing directory. Fails if another process still holds the lock after a second.
+///
+/// The wait is for a program that was killed while it started a child process. That child holds
+/// the lock until it has executed its own program.
 pub fn lock(dir: &Path) -> Result<DirLock> {
-    match try_lock(dir)? {
-        Some(lock) => Ok(lock),
-        None => {
-            let dir = super::display_path(dir);
-            Err(Error::new(format!(
-                "data directory {dir} is in use by another process: stop it, or choose another directory with --data"
-            )))
+    for _ in 0..LOCK_TRIES {
+        if let Some(lock) = try_lock(dir)? {
+            return Ok(lock);
         }
+        crate::sys::clock::sleep(LOCK_RETRY_INTERVAL);
     }
+    let dir = super::display_path(dir);
+    Err(Error::new(format!(
+        "data directory {dir} is in use by another process: stop it, or choose another directory with --data"
+    )))
 }
 
 /// Locks an existing directory, or returns `None` if another process holds the lock.
