@@ -250,6 +250,8 @@ pub struct Maintenance {
     pub clock: Option<Zone>,
     /// Whether downtime in this window is excluded from availability.
     pub exclude: bool,
+    /// What the work is called in reports. Unlike `comment`, customers may read it.
+    pub title: Option<String>,
 }
 
 impl Maintenance {

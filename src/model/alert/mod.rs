@@ -19,10 +19,12 @@ mod condition;
 mod endpoint;
 mod mail;
 mod message;
+mod quiet;
 
 pub use condition::{Condition, TimedCondition};
 pub(crate) use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
 pub(crate) use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
+pub(crate) use quiet::QuietHours;
 
 /// The placeholder names that a webhook template may use. Those that describe an event refer to the
 /// first event in the message.
@@ -198,6 +200,8 @@ pub struct AlertRule {
     /// How long to delay a notification, so that further events can be included in the same
     /// message.
     pub group_wait: Duration,
+    /// The daily period, in the fleet's zone, in which all messages except `alive` are held back.
+    pub(crate) quiet: Option<QuietHours>,
 }
 
 impl AlertRule {

@@ -255,8 +255,38 @@ fn settings_are_shown_as_they_are_typed() {
         settings(&fleet.in_force(web)).iter().map(|s| s[..2].join("=")).collect();
     let expected = "name=web address=w:80 interval=2s timeout=1s retries=1 family=any want=open \
         tls=- server_name=- cert=warn script=- answer=- slow=- loss=- down_after=3 up_after=2 retry_interval=1s \
-        down_when=majority cert_days=14 needs_line=- agents=- depends_on=- group=- tags=a,b was=-";
+        down_when=majority cert_days=14 needs_line=- agents=- depends_on=- group=- tags=a,b \
+        title=- paused=false goal=- was=-";
     assert_eq!(got.join(" ").replace(", ", ","), expected);
+}
+
+#[test]
+fn titles_goals_and_quiet_hours_are_read_and_written_back() {
+    let text = r#"{"groups": [{"name": "g", "goal": 99.9}], "page": {"url": "https://h/status/"},
+        "targets": [{"name": "a", "address": "h:1", "title": "厨房のノート", "paused": true, "goal": 5},
+                    {"name": "b", "address": "heartbeat:1d", "paused": true, "goal": false}],
+        "maintenance": [{"targets": ["a"], "weekly": "Sun 02:00-04:00", "title": "Updates"}],
+        "alerts": [{"name": "phone", "run": ["/n"], "quiet": "22:00-07:00"}]}"#;
+    let parsed = fleet(text);
+    assert_eq!(fleet(&parsed.to_json()), parsed);
+    let titles: Vec<_> = parsed.targets.iter().map(FleetTarget::title_or_name).collect();
+    assert_eq!(titles, ["厨房のノート", "b"]);
+
+    for (good, bad, path) in [
+        ("99.9", "false", "groups[0].goal"),
+        ("99.9", "999", "groups[0].goal"),
+        ("false", "true", "targets[1].goal"),
+        ("status/", "?token=x", "page.url"),
+        ("厨房のノート", " ", "targets[0].title"),
+        ("厨房のノート", "a\\r\\nBcc: b", "targets[0].title"),
+        ("厨房のノート", "a\\u202eb", "targets[0].title"),
+        ("Updates", &"é".repeat(101), "maintenance[0].title"),
+        ("22:00-07:00", "22-7", "alerts[0].quiet"),
+    ] {
+        let problems =
+            parse_fleet(text.replace(good, bad).as_bytes(), KeyRule::Waived).unwrap_err();
+        assert_eq!(problems[0].path, path, "{bad}");
+    }
 }
 
 #[test]

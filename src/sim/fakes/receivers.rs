@@ -48,6 +48,7 @@ fn rule(name: &str, url: &str) -> AlertRule {
         timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
+        quiet: None,
     }
 }
 

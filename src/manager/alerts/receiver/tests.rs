@@ -43,6 +43,7 @@ fn rule() -> AlertRule {
         timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
+        quiet: None,
     }
 }
 

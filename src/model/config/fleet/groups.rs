@@ -11,13 +11,14 @@ use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 
+use crate::base::json::Field;
 use crate::base::time_zone::Zone;
-use crate::model::Name;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::maintenance::{GROUP, Maintenance, Pattern, TargetAndGroup, any_matches};
 use crate::model::stats::Spans;
+use crate::model::{Goal, Name};
 
 /// An entry of the `groups` section. Targets join a group through their own `group` key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -28,6 +29,8 @@ pub struct FleetGroup {
     pub token_file: Option<String>,
     pub title: Option<String>,
     pub zone: Option<Zone>,
+    /// The uptime goal of the targets that have none of their own.
+    pub goal: Option<Goal>,
 }
 
 impl Entry for FleetGroup {
@@ -47,6 +50,8 @@ impl Entry for FleetGroup {
             "the time zone of the group's reports, page and alerts; by default the fleet's",
         );
         keys.text::<Zone>("zone", &mut self.zone, ZONE_EXPECTED);
+        keys.describe("the uptime that each of its targets should reach in a report");
+        keys.key("goal", &mut self.goal, |cx| cx.or_report(Goal::from_json(&cx.value)), Goal::json);
         keys.comment(&mut self.comment);
     }
 }

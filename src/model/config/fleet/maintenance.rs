@@ -1,5 +1,6 @@
 //! The `maintenance` section of a fleet file: weekly or one-off windows in which targets are muted.
 
+use super::settings::title_key;
 use super::zones::ZONE_EXPECTED;
 use crate::base::json::quote;
 use crate::base::units::{format_utc, parse_utc};
@@ -19,6 +20,7 @@ impl Default for Maintenance {
             zone: None,
             clock: None,
             exclude: false,
+            title: None,
         }
     }
 }
@@ -58,6 +60,8 @@ impl Entry for Maintenance {
 
         keys.describe("whether reports exclude this time");
         keys.flag("exclude", &mut self.exclude);
+        keys.describe("what the work is called in reports, including those for customers");
+        title_key(keys, &mut self.title);
         keys.comment(&mut self.comment);
     }
 

@@ -10,7 +10,7 @@ use crate::base::units::HttpUrl;
 use crate::model::Name;
 use crate::model::alert::{
     AlertRule, DeliveryMethod, EventKind, MailSettings, Mailbox, PayloadFormat, ProxyUrl,
-    RECIPIENTS_MAX, SmtpUrl, UrlTemplate,
+    QuietHours, RECIPIENTS_MAX, SmtpUrl, UrlTemplate,
 };
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
@@ -135,6 +135,7 @@ impl Default for AlertRule {
             timeout: Duration::from_secs(30),
             repeat: None,
             group_wait: Duration::from_secs(30),
+            quiet: None,
         }
     }
 }
@@ -163,6 +164,8 @@ impl Entry for AlertRule {
         keys.duration("repeat", &mut self.repeat, REPEAT);
         keys.describe("time to collect changes into one message; shorter outages are not reported");
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
+        keys.describe("daily hours, in the fleet's zone, in which messages except `alive` wait");
+        keys.text::<QuietHours>("quiet", &mut self.quiet, "times such as \"22:00-07:00\"");
         keys.comment(&mut self.comment);
     }
 

@@ -4,6 +4,8 @@
 use std::time::Duration;
 
 use crate::base::json::quote;
+use crate::base::text::needs_escaping;
+use crate::base::units::HttpUrl;
 use crate::model::DownWhen;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
@@ -104,6 +106,9 @@ impl Entry for Defaults {
 pub(super) const TITLE_LEN_MAX: usize = 100;
 /// Maximum length of the note below the title, in bytes.
 const NOTE_LEN_MAX: usize = 500;
+/// Maximum length of the title of a target or a maintenance window. It counts characters, so that
+/// all scripts have the same limit.
+const TITLE_CHARS_MAX: usize = 100;
 
 /// The `page` section of the fleet file, which sets the status page's heading and the targets to
 /// hide from the public.
@@ -114,6 +119,8 @@ pub struct PageSettings {
     pub title: Option<String>,
     pub note: String,
     pub hide: Vec<Pattern>,
+    /// The address at which people open the status page, for links in alerts. It has no query.
+    pub url: Option<HttpUrl>,
 }
 
 impl Entry for PageSettings {
@@ -129,8 +136,32 @@ impl Entry for PageSettings {
         });
         keys.describe("targets that the public page does not show");
         keys.string_list("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.describe("the address at which people open the page; alerts then link to it");
+        keys.key("url", &mut self.url, read_page_url, |url| quote(&url.to_string()));
         keys.comment(&mut self.comment);
     }
+}
+
+fn read_page_url(cx: &mut ParseContext<'_, '_>) -> Option<HttpUrl> {
+    cx.string("a URL in quotes", |text| {
+        let url: HttpUrl = text.parse()?;
+        if url.target.contains('?') {
+            // Paths are appended to the URL, and a token in it would be sent to every receiver.
+            return Err("expected a URL without a query".to_string());
+        }
+        Ok(url)
+    })
+}
+
+/// Parses or serializes the `title` of a target or a maintenance window.
+pub(super) fn title_key(keys: &mut Keys<'_, '_>, slot: &mut Option<String>) {
+    keys.validated_string("title", slot, "text in quotes", |text| {
+        let is_one_line = !text.trim().is_empty() && !text.contains(needs_escaping);
+        if !is_one_line || text.chars().count() > TITLE_CHARS_MAX {
+            return Err(format!("expected one line of 1 to {TITLE_CHARS_MAX} visible characters"));
+        }
+        Ok(text.to_string())
+    });
 }
 
 pub(super) fn check_single_line(text: &str, len_max: usize) -> Result<String, String> {

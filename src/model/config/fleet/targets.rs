@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use super::assignment::Assignment;
-use super::settings::Settings;
+use super::settings::{Settings, title_key};
 use super::target_address::default_name_for;
+use crate::base::json::Field;
 use crate::base::units::{Family, HostPort};
 use crate::model::config::kind_keys::{address_key, answer_key, check_kind};
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::script::{Exchange, check_port, port_keys};
 use crate::model::config::{AGENTS_MAX, NAMES_MAX};
-use crate::model::{CheckKind, Name, TargetAddress, Want};
+use crate::model::{CheckKind, Name, TargetAddress, TargetGoal, Want};
 
 /// An entry of the `targets` section, as written, without defaults applied.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -43,6 +44,11 @@ pub struct FleetTarget {
     pub tags: Vec<Name>,
     /// The target's previous name, for renames that can't be detected automatically.
     pub was: Option<Name>,
+    /// The text that people read instead of the name. It is outside text, and must be escaped.
+    pub(crate) title: Option<String>,
+    /// Whether the probes are stopped.
+    pub(crate) paused: bool,
+    pub(crate) goal: Option<TargetGoal>,
 }
 
 impl FleetTarget {
@@ -59,6 +65,11 @@ impl FleetTarget {
     /// Returns the address as users write it, such as `ping://printer`.
     pub(crate) fn full_address(&self) -> TargetAddress {
         TargetAddress::new(&self.address, &self.kind)
+    }
+
+    /// Returns the text by which people know the target: its title, or else its name.
+    pub(crate) fn title_or_name(&self) -> &str {
+        self.title.as_deref().unwrap_or(self.name.as_str())
     }
 
     /// Returns whether the target has the default name that is derived from its address.
@@ -110,6 +121,19 @@ impl Entry for FleetTarget {
         keys.text::<Name>("group", &mut self.group, name_expected);
         keys.describe("labels in reports and on the page");
         keys.string_list("tags", &mut self.tags, NAMES_MAX, name_expected);
+        keys.describe("the text that pages, reports and alerts show instead of `name`");
+        title_key(keys, &mut self.title);
+        keys.describe("stops the probes and alerts, and keeps the history");
+        keys.flag("paused", &mut self.paused);
+        keys.describe(
+            "its uptime goal, instead of its group's; `false` lists it without a verdict",
+        );
+        keys.key(
+            "goal",
+            &mut self.goal,
+            |cx| cx.or_report(TargetGoal::read(&cx.value)),
+            TargetGoal::json,
+        );
         keys.describe("the previous name; keeps the history when both name and address change");
         keys.text::<Name>("was", &mut self.was, name_expected);
         keys.comment(&mut self.comment);

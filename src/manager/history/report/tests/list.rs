@@ -181,6 +181,7 @@ fn outages_in_excluded_maintenance_are_not_listed() {
         exclude: true,
         zone: None,
         clock: None,
+        title: None,
     });
     let got: Vec<u64> = listed(data.path(), &fleet).iter().map(|outage| outage.ms / S).collect();
     assert_eq!(got, [100]);

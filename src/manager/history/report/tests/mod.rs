@@ -573,6 +573,7 @@ fn excluded_maintenance_does_not_count() {
         exclude: true,
         zone: None,
         clock: None,
+        title: None,
     };
     // `web` fails from 500 until 400 seconds ago.
     for (what, maintenance, expected, outages) in [
@@ -643,6 +644,7 @@ fn too_much_excluded_maintenance_is_an_error() {
         exclude: true,
         zone: None,
         clock: None,
+        title: None,
     };
     let plain = Maintenance { exclude: false, ..daily.clone() };
     let window = |years: u64| Span { from: ago(years * 365 * 86_400 * S), until: NOW };
