@@ -1,5 +1,5 @@
 #!/bin/sh
-# Generates the man pages from the --help output in docs/help and from "The fleet file" in docs/reference.md:
+# Generates the man pages from the --help output in docs/help and from the pages of docs/reference that list keys:
 #   sh docs/packaging/man.sh DIR             writes to DIR/man1 and DIR/man5, which must exist
 set -eu
 
@@ -61,9 +61,8 @@ function inline(text,   parts, count, i) {
     for (i = 2; i <= count; i++) text = text (i % 2 ? "\\fR" : "\\fB") parts[i]
     return text
 }
-/^## / { is_fleet_file = /^## The fleet file/ }
-!is_fleet_file || /^<!--/ { next }
-/^## / { print ".TH TCPMON-FLEET 5 \"\" \"" version "\"\n.SH NAME\ntcpmon\\-fleet \\- what tcpmon monitors, and from where\n.SH DESCRIPTION"; next }
+NR == 1 { print ".TH TCPMON-FLEET 5 \"\" \"" version "\"\n.SH NAME\ntcpmon\\-fleet \\- what tcpmon monitors, and from where\n.SH DESCRIPTION"; next }
+/^<!--/ { next }
 /^```/ { verbatim(!is_verbatim); next }
 is_verbatim { print plain($0); next }
 /^\|/ {
@@ -75,8 +74,9 @@ is_verbatim { print plain($0); next }
     next
 }
 { rows = 0 }
-/^### / { print ".SH " inline(toupper(substr($0, 5))); next }
+/^### / { print ".SS " inline(substr($0, 5)); next }
+/^##? / { sub(/^#+ /, ""); print ".SH " inline(toupper($0)); next }
 /^- / { print ".IP \\(bu 2\n" inline(substr($0, 3)); next }
 /^$/ { print ".PP"; next }
 { sub(/^ +/, ""); print inline($0) }
-' "$docs/reference.md" >"$dir/man5/tcpmon-fleet.5"
+' "$docs/reference/fleet.md" "$docs/reference/checks.md" "$docs/reference/sites.md" "$docs/reference/alerts.md" >"$dir/man5/tcpmon-fleet.5"

@@ -1,11 +1,11 @@
-//! Checks the tables and examples of `docs/reference.md` against the programs.
+//! Checks the tables and examples of `docs/reference` against the programs.
 //!
 //! Each table follows a `<!-- table: NAME -->` line. [`table`] compares it with the expected
 //! content; `TCPMON_BLESS=1 cargo test --test it -- reference web` rewrites it.
 
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use tcpmon::model::alert::AlertRule;
@@ -21,11 +21,17 @@ fn is_blessed() -> bool {
     std::env::var_os("TCPMON_BLESS").is_some()
 }
 
-/// Changes the document, in one test at a time.
-fn change(how: impl FnOnce(&str) -> String) {
+fn pages() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference")
+}
+
+/// Changes the page that contains `mark`, in one test at a time.
+fn change(mark: &str, how: impl FnOnce(&str) -> String) {
     static ONE: Mutex<()> = Mutex::new(());
     let _one = ONE.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference.md");
+    let mut paths = fs::read_dir(pages()).unwrap().map(|entry| entry.unwrap().path());
+    let path = paths.find(|path| fs::read_to_string(path).unwrap().contains(mark));
+    let path = path.unwrap_or_else(|| panic!("no page contains {mark:?}"));
     let text = fs::read_to_string(&path).unwrap();
     let new = how(&text);
     if new != text {
@@ -36,9 +42,9 @@ fn change(how: impl FnOnce(&str) -> String) {
 /// Compares the table of this name with the lines that `make` returns. `make` gets the current
 /// table as a map from the first cell of each row to the last.
 pub fn table(name: &str, make: impl FnOnce(&HashMap<String, String>) -> Vec<String>) {
-    change(|text| {
-        let mark = format!("<!-- table: {name} -->\n\n");
-        let (before, rest) = text.split_once(&mark).unwrap_or_else(|| panic!("no table {name}"));
+    let mark = format!("<!-- table: {name} -->\n\n");
+    change(&mark, |text| {
+        let (before, rest) = text.split_once(&mark).unwrap();
         let (old, after) = rest.split_once("\n\n").unwrap();
         let rows = old.lines().filter_map(|row| {
             let cells = row.strip_prefix("| ")?.strip_suffix(" |")?;
@@ -53,8 +59,9 @@ pub fn table(name: &str, make: impl FnOnce(&HashMap<String, String>) -> Vec<Stri
 /// Passes each example of the API to `judge`: its path and its answer. If the answer is wrong,
 /// `judge` returns what is wrong, and the right answer.
 pub fn each_answer(mut judge: impl FnMut(&str, &str) -> Option<(String, String)>) {
-    change(|text| {
-        let mut parts = text.split("```http\nGET ");
+    const REQUEST: &str = "```http\nGET ";
+    change(REQUEST, |text| {
+        let mut parts = text.split(REQUEST);
         let mut new = parts.next().unwrap().to_string();
         for part in parts {
             let (path, rest) = part.split_once("\n```\n```json\n").unwrap();
@@ -160,9 +167,8 @@ fn the_reference_lists_every_key_of_the_fleet_file() {
 
 /// Checks that the document names everything in a program's data directory.
 pub fn names_files(dir: &Path) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference.md");
+    let path = pages().join("data.md");
     let text = fs::read_to_string(&path).unwrap();
-    let (_, text) = text.split_once("## Data on disk").unwrap();
     for entry in fs::read_dir(dir).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         // Room for a file has the file's name.

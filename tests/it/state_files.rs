@@ -139,7 +139,8 @@ fn state_files(data: &Path, table_heading: &str) -> BTreeSet<PathBuf> {
         !is_segment && !is_scratch && !NOT_STATE.iter().any(|start| path.starts_with(start))
     });
 
-    let (_, table) = include_str!("../../docs/reference.md").split_once(table_heading).unwrap();
+    let (_, table) =
+        include_str!("../../docs/reference/data.md").split_once(table_heading).unwrap();
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     let names = rows.flat_map(|row| row.split('|').nth(1).unwrap().split('`'));
     files.extend(

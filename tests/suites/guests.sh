@@ -300,7 +300,7 @@ is_enough() {
         $1 >= (/postscreen-[ps][rt]/ ? probes / 10 : probes) { n++ } END { print n + 0, "of", targets; exit n < targets }'
 }
 
-# Patterns for log lines that indicate errors, and for those documented in docs/reference.md.
+# Patterns for log lines that indicate errors, and for those documented in docs/reference/checks.md.
 trouble='warn|err|fatal|crit|alert|emerg|panic:|exception|refus|denied|penalt|[0-9] # '
 known="Access denied for user ''@|Plugin sha256_password reported: ''sha256_password' is deprecated"
 # The lines that the probes have left, without Dovecot's session ids: these are random letters, which may read "err".

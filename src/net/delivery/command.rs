@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn variables_are_documented_and_never_too_long() {
-        let docs = std::fs::read_to_string(root().join("docs/reference.md")).unwrap();
+        let docs = std::fs::read_to_string(root().join("docs/reference/alerts.md")).unwrap();
         for (name, _) in variables(&example()) {
             assert!(docs.contains(&format!("`{name}`")), "{name}");
         }

@@ -193,7 +193,7 @@ fn a_large_outage_is_shortened_or_split() {
 
 /// Sends a message with the reference's template for `service`, and returns the request.
 fn post_with_template(service: &str, message: Notification) -> Request {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/alerts.md");
     let reference = std::fs::read_to_string(path).unwrap();
     let start = reference.find(&format!(r#"{{ "name": "{service}","#)).unwrap();
     let (object, _) = reference[start..].split_once("\n```").unwrap();

@@ -670,7 +670,7 @@ pub(super) mod tests {
             golden(file, &post.body);
             assert_eq!(post.content_type, JSON, "{file}");
             let is_shown = form != PayloadFormat::Json || documented().contains(&post.body);
-            assert!(is_shown, "{file} is not what docs/reference.md shows");
+            assert!(is_shown, "{file} is not what docs/reference/alerts.md shows");
         }
     }
 
@@ -802,7 +802,7 @@ pub(super) mod tests {
 
     /// The JSON examples in the documentation, without the space between tokens.
     pub fn documented() -> Vec<String> {
-        let docs = fs::read_to_string(root().join("docs/reference.md")).unwrap();
+        let docs = fs::read_to_string(root().join("docs/reference/alerts.md")).unwrap();
         let blocks = docs.split("```json\n").skip(1);
         let blocks = blocks.map(|block| block.split("\n```").next().unwrap_or_default());
         blocks.map(compact).collect()
