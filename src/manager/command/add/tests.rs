@@ -1,6 +1,10 @@
-//! Tests for importing target lists in many formats, and for removing targets.
+//! Tests for importing target lists in many formats.
 
-use super::*;
+use std::io::{self, Read};
+
+use super::list::read_list;
+use super::{add_rows, parse_typed_targets};
+use crate::model::config::{FLEET_BYTES_MAX, Fleet, KeyRule, parse_service_list};
 
 /// Adds a list to a fleet, and returns the new targets followed by the skipped rows.
 fn added(fleet: &mut Fleet, list: &str) -> String {
@@ -166,7 +170,7 @@ fn typed_names_are_kept_or_refused() {
         (
             "nas h 2",
             Err(
-                "\"nas h 2\": target nas already exists, with the address h:1; to replace it, remove it first",
+                "\"nas h 2\": target nas already exists, with the address h:1; to change it, run: set nas address=ADDRESS",
             ),
         ),
         ("nas | h | 2", Ok("nas-2")),
@@ -174,7 +178,7 @@ fn typed_names_are_kept_or_refused() {
         (
             "web=ssh://h",
             Err(
-                "\"web=ssh://h\": target web already exists, with the address h:443; to replace it, remove it first",
+                "\"web=ssh://h\": target web already exists, with the address h:443; to change it, run: set web address=ADDRESS",
             ),
         ),
         ("time=udp://h:123", Err("time is UDP")),
@@ -207,35 +211,13 @@ fn a_text_is_no_list() {
 }
 
 #[test]
-fn targets_are_removed_by_name_pattern_or_address() {
-    let mut fleet = Fleet::default();
-    added(&mut fleet, "db-1 h:1\ndb-2 h:2\n[::1]:22\nweb h:80\na=https://h/a\nb=https://h/b");
-    let mut remove = |texts: &str| {
-        let texts: Vec<String> = texts.split(' ').map(str::to_string).collect();
-        let removed = remove_targets(&mut fleet, &texts).map_err(|error| error.to_string())?;
-        Ok(removed.iter().map(|target| target.name.to_string()).collect::<Vec<_>>().join(" "))
-    };
-    for (texts, expected) in [
-        ("db* [::1]:22 h:80", Ok("db-1 db-2 ip6--1-22 web")),
-        ("xyz*", Err("no target is named xyz*")),
-        ("h:80", Err("no target is named h:80")),
-        ("h:443", Err("h:443 is the address of a, b: use a name instead")),
-        ("b", Ok("b")),
-        ("h:443", Ok("a")),
-    ] {
-        let expected = expected.map(str::to_string).map_err(str::to_string);
-        assert_eq!(remove(texts), expected, "{texts}");
-    }
-}
-
-#[test]
 fn each_site_has_its_own_addresses() {
     let mut fleet = Fleet::default();
     let mut add = |group: &str| {
         let mut rows = parse_service_list("nas 192.168.1.10 445\ncamera 192.168.1.11 80");
         rows.iter_mut().for_each(|row| row.group = group.parse().ok());
         let outcome = add_rows(&mut fleet, &rows);
-        (outcome.added.join(" "), outcome.existing)
+        (outcome.added.join(" "), outcome.present.len())
     };
     assert_eq!(add("c1"), ("nas camera".to_string(), 0));
     assert_eq!(add("c2"), ("c2-nas c2-camera".to_string(), 0));
@@ -243,8 +225,6 @@ fn each_site_has_its_own_addresses() {
         [add("c1"), add("c2"), add("")],
         [(String::new(), 2), (String::new(), 2), (String::new(), 2)]
     );
-    let removed = remove_targets(&mut fleet, &["group:c1".to_string()]).unwrap();
-    assert_eq!((removed.len(), fleet.targets.len()), (2, 2));
 }
 
 #[test]

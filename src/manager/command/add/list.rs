@@ -1,0 +1,48 @@
+//! `tcpmon-manager add -`: imports a list of targets.
+
+use std::io::Read;
+
+use super::rows::{AddOutcome, add_rows};
+use crate::base::error::{Context, Error, Result};
+use crate::base::text::encoding;
+use crate::base::units::format_size;
+use crate::model::Name;
+use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_service_list};
+
+/// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
+/// [`FLEET_BYTES_MAX`] bytes.
+pub(super) fn read_list(input: impl Read) -> Result<String> {
+    let limit = FLEET_BYTES_MAX as u64;
+    let mut bytes = Vec::new();
+    input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
+    if bytes.len() > FLEET_BYTES_MAX {
+        return Err(Error::new(format!("the list is longer than {}", format_size(limit))));
+    }
+    match String::from_utf8(encoding::normalize(&bytes).into()) {
+        Ok(text) => Ok(text),
+        // Fall back to Latin-1, which some spreadsheets export.
+        Err(error) => Ok(error.as_bytes().iter().copied().map(char::from).collect()),
+    }
+}
+
+/// Adds the targets in `list` to `fleet`. `group` is the value of `--group`.
+///
+/// # Errors
+///
+/// Fails if the text doesn't look like a list of targets. The caller must then discard `fleet`.
+pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> Result<AddOutcome> {
+    let mut rows = parse_service_list(list);
+    for row in &mut rows {
+        row.group = group.cloned();
+    }
+    let mut outcome = add_rows(fleet, &rows);
+    // If most lines of a list are valid, skip the invalid ones. Otherwise the input is probably
+    // not a list of targets at all, so fail and show only the first error.
+    if outcome.added.len() + outcome.present.len() > outcome.invalid {
+        return Ok(outcome);
+    }
+    if outcome.invalid > 0 {
+        outcome.skipped.truncate(1);
+    }
+    outcome.require_none_skipped()
+}
