@@ -57,12 +57,14 @@ impl Receivers {
             if let Some(running) = previous.get(&rule.name) {
                 let mut receiver = lock(&running.receiver);
                 receiver.set_rule(rule, selection);
+                receiver.set_zone(fleet.zone_of(None));
                 notices.extend(receiver.set_problem(problem, manager.now()));
                 drop(receiver);
                 running.notifier.notify();
                 continue;
             }
             let running = Running::load(manager, rule.clone(), selection)?;
+            lock(&running.receiver).set_zone(fleet.zone_of(None));
             notices.extend(lock(&running.receiver).set_problem(problem, manager.now()));
             running.start(manager, &rule.name)?;
             lock(&self.0).insert(rule.name.clone(), running);
@@ -196,7 +198,7 @@ impl Running {
             let result = send(&rule, &attempt);
             notices = lock(&self.receiver).record_extra_attempt(&attempt, &result, manager.now());
         } else {
-            let next_at = receiver.next_at(now).into_iter().chain(receiver.deferred_at()).min();
+            let next_at = receiver.next_at(now).into_iter().chain(receiver.deferred_at(now)).min();
             let wait = next_at.map_or(IDLE_WAIT_MAX, |at| at.since(now).min(IDLE_WAIT_MAX));
             return Some(clock::mono().after(wait));
         }

@@ -11,6 +11,9 @@
 //! Comparing states would miss an outage that began and ended between two messages. Finished
 //! outages therefore have sequence numbers, and each message lists those that the receiver has not
 //! been sent yet.
+//!
+//! During its quiet hours, a receiver is treated as if it were unreachable for everything but
+//! watchdog messages, so the same comparison catches it up afterwards.
 
 mod comparison;
 mod outcomes;
@@ -24,9 +27,10 @@ use self::comparison::Comparison;
 use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
+use crate::base::time_zone::Zone;
 use crate::manager::board::AlertSource;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, DeliveryMethod, EventKind, Notification, Subject,
+    AlertEvent, AlertRule, Change, DeliveryMethod, EventKind, Notification, PayloadFormat, Subject,
 };
 use crate::model::config::Selection;
 use crate::model::{Name, Wall};
@@ -64,6 +68,8 @@ pub struct Receiver {
     pub rule: AlertRule,
     /// The targets and agents that the rule's `targets` patterns select.
     part: Selection,
+    /// The time zone of the rule's quiet hours.
+    zone: Zone,
     pub state: ReceiverState,
     /// When the receiver began collecting changes for its next message (the `group_wait` period),
     /// or `None` if it isn't collecting any.
@@ -133,6 +139,26 @@ impl Receiver {
         self.state.forget_former_recipients(rule);
     }
 
+    /// Sets the time zone of the receiver's quiet hours, which is the fleet's.
+    pub(crate) fn set_zone(&mut self, zone: Zone) {
+        self.zone = zone;
+    }
+
+    /// Returns when the quiet hours end, or `None` if `at` is outside them.
+    pub(crate) fn quiet_until(&self, at: Wall) -> Option<Wall> {
+        self.rule.quiet?.end_after(at, &self.zone)
+    }
+
+    /// Returns whether `change` is sent even during quiet hours.
+    ///
+    /// Besides watchdog messages, that applies to renewals of Alertmanager's alerts. They notify
+    /// nobody, and without them it would resolve outages that are still going on.
+    fn ignores_quiet_hours(&self, change: &Change) -> bool {
+        let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager)
+            && !change.is.differs_from(change.was);
+        change.on == EventKind::Alive || is_renewal
+    }
+
     /// Compares the current state with the state that was last reported to the receiver. Once
     /// `group_wait` has passed, creates a message that reports the differences, along with any
     /// outages that ended before they could be reported. Does nothing while the receiver is
@@ -190,7 +216,10 @@ impl Receiver {
             // Hold back the other changes so that they can be grouped into one message, but don't
             // delay a watchdog ("manager is alive") message. The receiver would raise an alarm if
             // that message didn't arrive.
-            differences.retain(|change| change.on == EventKind::Alive);
+            let is_quiet = self.quiet_until(now).is_some();
+            differences.retain(|change| {
+                change.on == EventKind::Alive || (is_quiet && self.ignores_quiet_hours(change))
+            });
             finished_outages.clear();
             last_outage_no = self.state.ended_notified;
         } else {
@@ -263,8 +292,8 @@ impl Receiver {
         self.delivery = Delivery::Waiting { until: now };
     }
 
-    /// Returns whether to hold back the next message until the `group_wait` delay has passed, and
-    /// starts that delay if necessary. Watchdog (`alive`) messages are never delayed.
+    /// Returns whether to hold back the next message until the `group_wait` delay and any quiet
+    /// hours have passed, and starts that delay if necessary. Watchdog (`alive`) messages are never delayed.
     fn continue_grouping(
         &mut self,
         differences: &[Change],
@@ -290,6 +319,9 @@ impl Receiver {
         }
         if let Some(burst_at) = self.burst_at.filter(|_| groups_bursts) {
             self.due_at = self.due_at.max(burst_at.after(BURST_WAIT));
+        }
+        if let Some(quiet_until) = self.quiet_until(now) {
+            self.due_at = self.due_at.max(quiet_until);
         }
         now < self.due_at
     }
@@ -382,12 +414,16 @@ impl Receiver {
             .or(self.state.notified.get(&Subject::Target(target.clone())))
     }
 
-    /// Returns whether the message in flight is too old to be retried.
+    /// Returns whether the message in flight must be abandoned instead of being sent, because it is
+    /// too old or because the quiet hours have begun.
     fn is_outdated(&self, now: Wall) -> bool {
         let Delivery::Waiting { until } = self.delivery else { return false };
-        let age_ms =
-            self.state.in_flight.as_ref().map_or(0, |message| message.at.0.abs_diff(now.0));
-        until <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
+        let Some(message) = self.state.in_flight.as_ref().filter(|_| until <= now) else {
+            return false;
+        };
+        let is_held = self.quiet_until(now).is_some()
+            && !message.events.iter().all(|event| self.ignores_quiet_hours(event));
+        is_held || Duration::from_millis(message.at.0.abs_diff(now.0)) >= MESSAGE_LIFETIME
     }
 
     /// Returns whether the receiver is subscribed to events about `subject`.

@@ -197,18 +197,19 @@ impl Receiver {
     /// Returns the next attempt to resend a message to the recipients that it didn't reach, if one
     /// is due. The caller must report the result with [`Receiver::record_extra_attempt`].
     pub(crate) fn deferred_attempt(&self, now: Wall) -> Option<Attempt> {
-        self.deferred_at()?;
+        self.deferred_at(now).filter(|at| *at <= now)?;
         self.state.recipients.as_ref()?.due(now)
     }
 
     /// Returns when a message is next due to be resent to recipients that the mail server refused.
     /// Returns `None` if there is nothing to resend, the receiver is disabled, or another message
     /// is in flight.
-    pub(crate) fn deferred_at(&self) -> Option<Wall> {
+    pub(crate) fn deferred_at(&self, now: Wall) -> Option<Wall> {
         if self.disabled.is_some() || self.delivery != Delivery::Idle {
             return None;
         }
-        self.state.recipients.as_ref()?.next_at()
+        let due = self.state.recipients.as_ref()?.next_at()?;
+        Some(self.quiet_until(due.max(now)).unwrap_or(due))
     }
 }
 

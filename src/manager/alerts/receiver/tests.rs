@@ -303,6 +303,56 @@ fn a_new_receiver_that_is_unreachable_misses_no_later_outage() {
     assert_eq!(play.until(2_000).join("; "), "db down<up, web was down 30s");
 }
 
+/// Returns a rule whose quiet hours last from second 200 to second 800, in UTC.
+fn quiet() -> AlertRule {
+    AlertRule { quiet: "13:50-14:00".parse().ok(), ..waiting(10) }
+}
+
+#[test]
+fn quiet_hours_end_with_one_message_even_after_a_restart() {
+    play(
+        quiet(),
+        "100 nas down:
+         195 db down: nas down<up
+         300 web down:
+         400 web up:
+         450 nas up:
+         500 restart:
+         795 mail slow:
+         799:
+         800: db down<up, mail slow<up, nas up<down 350s, web was down 100s
+         999:",
+    );
+    // Reminders wait too, but watchdog messages don't.
+    play(
+        AlertRule { repeat: Some(Duration::from_secs(400)), ..quiet() },
+        "1 db down:
+         300 host alive: db down<up
+         799: host alive<connected; host alive<alive
+         800: db down<down",
+    );
+}
+
+#[test]
+fn quiet_hours_stop_retries_and_follow_the_zone() {
+    let script = "100 away:\n101 db down:\n201 back:\n300 restart:\n799:\n800: db down<up\n999:";
+    let tries = play(quiet(), script).tries;
+    assert!(tries.iter().all(|(second, _)| !(200..800).contains(second)));
+
+    let mut play = Play::new(quiet());
+    play.receiver.set_zone(Zone::from_posix_rule("<+01>-1").unwrap());
+    follow(play, "300 db down:\n311: db down<up");
+}
+
+#[test]
+fn quiet_hours_do_not_let_an_alert_expire_in_alertmanager() {
+    let url = "http://127.0.0.1:9/api/v2/alerts".parse().unwrap();
+    let way = DeliveryMethod::Webhook { url, body: PayloadFormat::Alertmanager };
+    let script = "1 db down:\n300 web down: db down<up\n799: db down<down; db down<down";
+    let mut play = play(AlertRule { way, ..quiet() }, script);
+    assert_eq!(play.until(800), ["web down<up"]);
+}
+
 #[test]
 fn a_short_outage_makes_none_longer() {
     let script = "1 db down:\n100 db up: db down<up\n110 db down:\n120 db up:\n200: db up<down 99s";
@@ -819,7 +869,7 @@ fn a_deferred_recipient_is_retried_alone_and_delays_nobody() {
         let retry = receiver.deferred_attempt(at(11)).unwrap();
         receiver.record_extra_attempt(&retry, &Ok(Receipt::default()), at(11));
     }
-    assert_eq!((receiver.deferred_at(), receiver.refused_recipients()), (None, &[][..]));
+    assert_eq!((receiver.deferred_at(at(11)), receiver.refused_recipients()), (None, &[][..]));
 }
 
 #[test]
@@ -827,18 +877,21 @@ fn retries_for_a_recipient_end() {
     let mut play = Play::new(mail_rule(r#""a@h","b@h""#));
     play.change("db down");
     play.deliver_mail(1, &refusing("b@h", false));
-    assert_eq!((play.receiver.deferred_at(), play.receiver.refused_recipients().len()), (None, 1));
+    assert_eq!(
+        (play.receiver.deferred_at(at(11)), play.receiver.refused_recipients().len()),
+        (None, 1)
+    );
 
     play.change("db up");
     play.deliver_mail(2, &refusing("b@h", true));
     let mut edited = play.receiver.clone();
     edited.set_rule(&mail_rule(r#""a@h""#), Selection::default());
-    assert_eq!((edited.deferred_at(), edited.refused_recipients()), (None, &[][..]));
+    assert_eq!((edited.deferred_at(at(11)), edited.refused_recipients()), (None, &[][..]));
 
     let next_day = at(2 + 24 * 3600);
     let retry = play.receiver.deferred_attempt(next_day).unwrap();
     play.receiver.record_extra_attempt(&retry, &failed(Retry::After(Duration::ZERO)), next_day);
-    assert_eq!(play.receiver.deferred_at(), None);
+    assert_eq!(play.receiver.deferred_at(at(11)), None);
 }
 
 #[test]

@@ -205,7 +205,8 @@ impl<'f> ReplayManager<'f> {
         let mut receivers = Vec::new();
         for rule in &fleet.alerts {
             let selection = fleet.select(&rule.targets);
-            let receiver = Receiver::new(rule.clone(), selection, ReceiverState::default());
+            let mut receiver = Receiver::new(rule.clone(), selection, ReceiverState::default());
+            receiver.set_zone(fleet.zone_of(None));
             receivers.push((receiver, Vec::new()));
         }
         ReplayManager {
