@@ -118,26 +118,46 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
 ///
 /// Key files are not checked in the first case, because root would have to open paths that the
 /// other user has chosen.
-fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
+pub(crate) fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
     if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }
 
 /// Parses and validates `bytes` as the content of the fleet file at `path`. Errors are reported as
 /// by [`check`].
 pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet> {
-    let mut fleet = parse_fleet(bytes, rule).map_err(|problems| list_problems(path, problems))?;
+    find_problems(bytes, path, rule, KeyFiles::Open).map_err(|found| list_problems(path, found))
+}
+
+/// Whether a check opens the key files that its [`KeyRule`] requires.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeyFiles {
+    Open,
+    Skip,
+}
+
+/// Like [`parse_and_check`], but returns the problems one by one.
+pub(crate) fn find_problems(
+    bytes: &[u8],
+    path: &Path,
+    rule: KeyRule,
+    key_files: KeyFiles,
+) -> Result<Fleet, Vec<Problem>> {
+    let mut fleet = parse_fleet(bytes, rule)?;
     fleet.base = base_dir(path).to_path_buf();
 
-    let mut problems = key_problems(&fleet, rule);
+    let mut problems = match key_files {
+        KeyFiles::Open => key_problems(&fleet, rule),
+        KeyFiles::Skip => Problems::default(),
+    };
     load_zones(&mut fleet, &mut problems);
     if !problems.is_empty() {
-        return Err(list_problems(path, locate_problems(bytes, problems)));
+        return Err(locate_problems(bytes, problems));
     }
     Ok(fleet)
 }
 
 /// Combines the problems of a fleet file into an error with one line per problem.
-fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
+pub(crate) fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
     let mut lines = Vec::new();
     for problem in problems {
         // If the problem has a position, it starts with `line:column:`. Omit the space in that

@@ -34,6 +34,8 @@ pub(crate) const EXCLUDED_MAX: usize = 10_000;
 const DURATION_MIN: Duration = Duration::from_secs(1);
 /// The longest allowed silence.
 pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
+/// The maximum length of a silence's note, in bytes.
+const NOTE_LEN_MAX: usize = 200;
 /// The maximum number of patterns listed in a message.
 const LISTED_PATTERNS_MAX: usize = 8;
 
@@ -407,6 +409,14 @@ pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
         Ok(duration) if (DURATION_MIN..=DURATION_MAX).contains(&duration) => Ok(duration),
         _ => Err("expected a duration from 1s to 30d".to_string()),
     }
+}
+
+/// Checks the note of a silence, which must be one short line.
+pub(crate) fn parse_note(text: &str) -> Result<String, String> {
+    if text.len() > NOTE_LEN_MAX || text.contains(char::is_control) {
+        return Err(format!("expected a line of at most {NOTE_LEN_MAX} bytes"));
+    }
+    Ok(text.to_string())
 }
 
 /// Returns whether `pattern` matches at least one target, and all matching targets are up.

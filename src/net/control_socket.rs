@@ -1,7 +1,8 @@
 //! The control socket, through which a running program receives commands from the user who owns it.
 //!
 //! The socket is named `control` and lives in the data directory. Requests and responses are one
-//! line each, and error responses start with `error: `.
+//! line each, except for an error response, which starts with `error: ` and lasts until the
+//! connection is closed.
 //!
 //! On Unix it is a Unix domain socket with mode 0600. If the directory can't hold a socket (on FAT,
 //! for example), `control` is a regular file that contains the socket's path. On other systems it
@@ -130,7 +131,14 @@ fn exchange(
     if reader.read_line().context(error_context)? != LineEnd::Complete {
         return Err(Error::new(format!("{}: no answer", error_context())));
     }
-    if let Some(error) = String::from_utf8_lossy(reader.line()).strip_prefix(ERROR_PREFIX) {
+    if let Some(first_line) = reader.line().strip_prefix(ERROR_PREFIX.as_bytes()) {
+        let mut error = String::from_utf8_lossy(first_line).into_owned();
+        while error.len() < RESPONSE_BYTES_MAX
+            && matches!(reader.read_line(), Ok(LineEnd::Complete))
+        {
+            error.push('\n');
+            error += &String::from_utf8_lossy(reader.line());
+        }
         return Err(Error::new(error));
     }
     let text = json::parse(reader.line()).context(error_context)?;
@@ -278,6 +286,13 @@ mod tests {
         let socket_path = std::fs::read_to_string(deep.join(CONTROL_SOCKET)).unwrap();
         let private = std::fs::metadata(Path::new(&socket_path).parent().unwrap()).unwrap();
         assert_eq!(std::os::unix::fs::PermissionsExt::mode(&private.permissions()) & 0o077, 0);
+    }
+
+    #[test]
+    fn an_error_keeps_all_its_lines() {
+        let dir = tempfile::tempdir().unwrap();
+        serve(dir.path(), 1, |_| Err(Error::new("first\nsecond\nthird"))).unwrap();
+        assert_eq!(CONTROL_REQUEST.run(dir.path(), b"x"), Err(Error::new("first\nsecond\nthird")));
     }
 
     #[test]

@@ -23,6 +23,7 @@ mod reference;
 mod rehearse;
 mod scenario;
 mod script;
+mod scripting;
 mod server;
 mod silence;
 mod sites;

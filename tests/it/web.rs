@@ -292,6 +292,8 @@ fn metrics_cover_every_target_and_what_the_integrations_use() {
         .has("\ntcpmon_target_up{target=\"t1\"} 0\n")
         .has("\ntcpmon_target_state{target=\"t1\",state=\"down\"} 1\n")
         .has("\ntcpmon_agent_connected{agent=\"attic\"} 1\n")
+        .has("\ntcpmon_agent_muted{agent=\"attic\"} 0\n")
+        .has("\ntcpmon_target_cut_off{target=\"t1\"} 0\n")
         .has("\ntcpmon_history_size_bytes{agent=\"attic\"} ")
         .has("\ntcpmon_probe_duration_seconds_bucket{target=\"t0\",agent=\"attic\",le=\"+Inf\"} ");
     // Each family once, and each series once.

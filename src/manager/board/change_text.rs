@@ -42,7 +42,11 @@ pub(super) fn describe_change(
     let subject =
         if condition == Condition::Gone { None } else { board.find_subject(&change.subject) };
     let is_export = matches!(change.subject, Subject::Export(_));
+    let is_fleet_file = matches!(change.subject, Subject::FleetFile(_));
     match subject {
+        None if is_fleet_file && change.is_recovery() => {
+            format!("manager {name} has loaded its fleet file")
+        }
         None if condition == Condition::Alive => format!("manager {name} is alive"),
         None if condition == Condition::Fine && is_export => {
             format!("export {name} works again")
@@ -52,6 +56,9 @@ pub(super) fn describe_change(
             let reason = board.receivers.get(&change.subject).map_or("", |(_, reason)| reason);
             if is_export {
                 with_cause(&format!("export {name} is disabled"), reason)
+            } else if is_fleet_file {
+                let effect = "and keeps the previous configuration";
+                with_cause(&format!("manager {name} rejects its fleet file, {effect}"), reason)
             } else {
                 with_cause(&format!("alert {name} reaches nobody"), reason)
             }

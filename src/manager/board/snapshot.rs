@@ -110,6 +110,11 @@ pub struct AgentStatus {
     pub(crate) line: CurrentLine,
     /// The `note` in the agent's entry. It must be escaped for display.
     pub(crate) note: Option<String>,
+    /// Whether one of the agent's groups is muted.
+    pub(crate) is_muted: bool,
+    /// Whether the agent has a problem that is not worth an alert yet, for example because of its
+    /// `outage_after`.
+    pub(crate) is_alert_held: bool,
 }
 
 /// A point-in-time copy of the state of targets and agents, with the number of targets in each
@@ -127,6 +132,8 @@ pub struct Snapshot {
     /// The invited agents that have not joined yet, each paired with a flag that is true if its
     /// invitation is still valid. The caller fills this in after taking the snapshot.
     pub invited: Vec<(Name, bool)>,
+    /// Since when and why the fleet file is rejected, if it is. The caller fills this in too.
+    pub(crate) rejection: Option<(Wall, String)>,
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
     pub up: usize,
@@ -246,6 +253,7 @@ pub(super) fn snapshot_page(board: &Board, now: Wall, first: usize, count: usize
         rows,
         agents,
         invited: Vec::new(),
+        rejection: None,
         events,
         up: count_in(State::Up),
         slow: count_in(State::Slow),
@@ -283,6 +291,8 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             is_guessing: path.is_some_and(|path| path.guessing) && needs_anchors(board, index),
             line,
             note: agent.note.clone(),
+            is_muted: agent.muted.is_some(),
+            is_alert_held: agent.held_until.is_some(),
         });
     }
     agents

@@ -34,6 +34,7 @@ impl SubjectIndex {
             Subject::Manager(_)
             | Subject::Receiver(_)
             | Subject::Export(_)
+            | Subject::FleetFile(_)
             | Subject::Coverage(_) => return None,
         })
     }

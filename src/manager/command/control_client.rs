@@ -17,7 +17,7 @@ pub const FLEET_FILE: &str = "fleet.json";
 /// The fleet file of a manager that is installed as a service.
 pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
 
-/// The request that makes the manager reload the fleet file immediately, if the file has changed.
+/// Request to apply the fleet file now. It fails with the file's problems, one per line.
 pub const LOAD: &str = "load";
 /// Request for one frame of the live view.
 pub const FRAME: &str = "frame";

@@ -16,7 +16,7 @@ use crate::manager::command::control_client::{
     FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, TOKEN_FILE,
     send_request_or_fail,
 };
-use crate::manager::command::{alert, invite, report, silence, status};
+use crate::manager::command::{alert, invite, reload, report, silence, status};
 use crate::manager::display::view;
 use crate::manager::runtime::Core;
 
@@ -51,7 +51,7 @@ fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
 /// the request, and the rest are its arguments.
 fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     match words {
-        [LOAD] => core.reload_now().map(|()| String::new()),
+        [LOAD] => reload::handle_load(core),
         [SUMMARY] => Ok(status::summary(core)),
         [report::UNFINISHED_MINUTES] => Ok(report::handle_unfinished_minutes(core)),
         [FRAME, parameters @ ..] => render_frame(core, parameters),

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::json;
 use crate::base::units::{AddressScope, Host, HostPort};
 use crate::manager::command::args::{self, DATA, fleet_path};
 use crate::manager::command::control_client;
@@ -27,11 +28,14 @@ use crate::sys::files::{self, FileOperation};
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
     about: "Adds an agent to the fleet file, and prints the command that lets it join.",
-    usage: &["tcpmon-manager invite NAME [--group NAME] [--public-address HOST:PORT] [--data DIR]"],
+    usage: &[
+        "tcpmon-manager invite NAME [--group NAME] [--public-address HOST:PORT] [--json] [--data DIR]",
+    ],
     opts: &[
         "--group NAME  the agent's site; only the site's agents probe the targets in this group",
         "--public-address HOST:PORT  where agents reach this manager (default: the address of \
          this host, and the port of --listen)",
+        "--json  print the invitation and the command as a JSON document",
         DATA,
     ],
     more: "The manager must be running and listening for agents. The printed command works once \
@@ -62,7 +66,22 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
     let invitation = ask(&request)?;
-    Ok(add_invited_agent(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?)
+    let text = add_invited_agent(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?;
+    if !args.flag("--json") {
+        return Ok(text);
+    }
+    Ok(json::document(|o| {
+        // A new invitation is a change even if the fleet file has the agent already.
+        o.field("changed", &true)
+            .field("agent", &name)
+            .str("invitation", &invitation)
+            .str("command", &join_command(&invitation))
+            .field("expires", &clock::wall().after(invitations::VALID_FOR));
+    }))
+}
+
+fn join_command(invitation: &str) -> String {
+    format!("tcpmon-agent join '{invitation}'")
 }
 
 /// Adds an invited agent to the fleet file, and returns the command to run on the agent's host.
@@ -85,7 +104,7 @@ pub fn add_invited_agent(
     })?;
     ask(&[control_client::LOAD])?;
 
-    let mut out = format!("tcpmon-agent join '{invitation}'\n");
+    let mut out = join_command(invitation) + "\n";
     if std::io::stdout().is_terminal() {
         out += &format!("\nRun this on {name}. It works once, within a day.\n");
         out += &public_address_hint(invitation).unwrap_or_default();

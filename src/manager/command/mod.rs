@@ -15,6 +15,7 @@ pub mod live;
 pub mod menu;
 mod owner;
 pub mod rehearse;
+mod reload;
 pub mod report;
 pub mod serve;
 pub mod silence;
@@ -61,6 +62,7 @@ pub const COMMANDS: &[(&Program, Command)] = &[
     (&invite::INVITE, invite::invite),
     (&invite::REVOKE, invite::revoke),
     (&validate::PROGRAM, validate::command),
+    (&reload::PROGRAM, reload::command),
     (&keygen::PROGRAM, keygen::command),
 ];
 

@@ -9,20 +9,18 @@ use crate::manager::command::args::{DATA, JSON};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{
-    DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, resolve_patterns,
+    DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, parse_note,
+    resolve_patterns,
 };
 use crate::model::Wall;
 use crate::model::config::PATTERNS_MAX;
 use crate::sys::cli::{Args, Program};
 
-/// Maximum length of a silence's note, in bytes.
-const NOTE_LEN_MAX: usize = 200;
-
 pub const SILENCE: Program = Program {
     name: "tcpmon-manager silence",
     about: "Mutes alerts for some targets temporarily. The targets are still probed and shown.",
     usage: &[
-        "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--zone ZONE] [--data DIR]",
+        "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--json] [--zone ZONE] [--data DIR]",
         "tcpmon-manager silence [--json] [--zone ZONE] [--data DIR]",
     ],
     opts: &[
@@ -78,7 +76,14 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let until = from.unwrap_or(now).after(duration);
 
     let request = SilenceRequest::Silence { targets, from, until, until_up, note };
-    Ok(core.mute_in_zone(&request, "", Some(zone))? + "\n")
+    let before = core.silences().entries(&core.fleet(), now);
+    let confirmation = core.mute_in_zone(&request, "", Some(zone))?;
+    if !args.flag("--json") {
+        return Ok(confirmation + "\n");
+    }
+    let after = core.silences().entries(&core.fleet(), core.now());
+    let is_unchanged = before.len() == after.len() && after.iter().all(|new| before.contains(new));
+    Ok(json::document(|o| _ = o.field("changed", &!is_unchanged).field("muted", &after)))
 }
 
 /// Handles `unsilence` in the running manager.
@@ -109,13 +114,6 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
         return parse_utc(text);
     }
     zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))
-}
-
-fn parse_note(text: &str) -> Result<String, String> {
-    if text.len() > NOTE_LEN_MAX || text.contains(char::is_control) {
-        return Err(format!("expected a line of at most {NOTE_LEN_MAX} bytes"));
-    }
-    Ok(text.to_string())
 }
 
 fn format_table(entries: &[MutePeriod], zone: &Zone) -> String {

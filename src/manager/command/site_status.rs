@@ -31,13 +31,7 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
         if snapshot.invited.iter().any(|(invited, _)| invited.as_str() == name) {
             return Ok(format!("agent {name} is invited, but has not joined yet\n"));
         }
-        let names: Vec<&str> = snapshot.agents.iter().map(|agent| agent.name.as_str()).collect();
-        let known =
-            if names.is_empty() { "none".to_string() } else { format_list(&names, LISTED_MAX) };
-        return Err(Error::new(format!(
-            "no agent is named {}; the fleet has {known}",
-            escape(name)
-        )));
+        return Err(unknown_agent(snapshot, name));
     };
 
     let now = snapshot.now;
@@ -60,6 +54,13 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
         );
     }
     Ok(out)
+}
+
+/// Returns the error for a `name` that no agent has.
+pub(super) fn unknown_agent(snapshot: &Snapshot, name: &str) -> Error {
+    let names: Vec<&str> = snapshot.agents.iter().map(|agent| agent.name.as_str()).collect();
+    let known = if names.is_empty() { "none".to_string() } else { format_list(&names, LISTED_MAX) };
+    Error::new(format!("no agent is named {}; the fleet has {known}", escape(name)))
 }
 
 fn current_state(agent: &AgentStatus, now: Wall) -> String {

@@ -11,7 +11,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::AgentStatus;
 use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
-use crate::manager::command::site_status::{AGENT, site_status};
+use crate::manager::command::site_status::{AGENT, site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, tokens};
 use crate::manager::display::json;
@@ -43,8 +43,8 @@ pub const PROGRAM: Program = Program {
     about: "Shows what is up and what is down now.",
     usage: &[
         "tcpmon-manager status [--all | --short | --json | --check] [--zone ZONE] [--data DIR]",
-        "tcpmon-manager status TARGET|PATTERN [--zone ZONE] [--data DIR]",
-        "tcpmon-manager status agent:NAME [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status TARGET|PATTERN [--json | --check] [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status agent:NAME [--json | --check] [--zone ZONE] [--data DIR]",
     ],
     opts: &[
         DATA,
@@ -54,8 +54,8 @@ pub const PROGRAM: Program = Program {
         "--all  show every target and agent, even if they don't fit the terminal",
         ZONE,
         "--columns N  width of the tables (default: the terminal's width)",
-        "--check  only check that a manager is running; the exit code is 1 if none is, or if it has \
-         no agent to probe its targets",
+        "--check  only check that a manager is running; the exit code is 1 if none is, if it has \
+         no agent to probe its targets, or if it has nothing by the given name",
     ],
     more: "AGENTS 1/3 means that 1 of the target's 3 agents sees it in this STATE.\n\
            Each location has a column that shows the target's latency from there, or the reason \
@@ -133,9 +133,12 @@ pub fn summary(core: &Core) -> String {
 }
 
 /// Handles the `status` command in the running manager. With `--check`, it fails if the fleet has
-/// targets but no agents.
+/// targets but no agents, or nothing that the argument selects.
 pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     if args.flag("--check") {
+        if let [selector] = args.positionals() {
+            narrow(&mut core.snapshot(core.now()), selector, &core.fleet())?;
+        }
         let description = describe_monitoring(core);
         return match core.fleet().no_agent_warning() {
             Some(problem) => Err(Error::new(problem)),
@@ -148,6 +151,9 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     let receivers = core.receivers.all();
     let exports = core.exports.rows();
     if args.flag("--json") {
+        if let [selector] = args.positionals() {
+            narrow(&mut snapshot, selector, &core.fleet())?;
+        }
         return Ok(json::status(&snapshot, &receivers, &exports));
     }
 
@@ -222,13 +228,33 @@ fn selected_status(
         return site_status(core, &snapshot, name);
     }
 
-    let selection = silences::select_part(&[selector.to_string()], &core.fleet())?;
+    narrow(&mut snapshot, selector, &core.fleet())?;
+    Ok(tables(&snapshot, &[], &[], columns))
+}
+
+/// Reduces `snapshot` to the targets and agents that `selector` selects. That is a target's name or
+/// address, a pattern, or `agent:NAME`.
+///
+/// # Errors
+///
+/// Fails if the fleet has nothing that matches.
+fn narrow(snapshot: &mut Snapshot, selector: &str, fleet: &Fleet) -> Result<()> {
+    if let Some(name) = selector.strip_prefix(AGENT) {
+        let unknown = unknown_agent(snapshot, name);
+        snapshot.rows.retain(|row| row.agent.as_str() == name);
+        snapshot.agents.retain(|agent| agent.name.as_str() == name);
+        snapshot.invited.retain(|(agent, _)| agent.as_str() == name);
+        let is_known = !snapshot.agents.is_empty() || !snapshot.invited.is_empty();
+        return if is_known { Ok(()) } else { Err(unknown) };
+    }
+
+    let selection = silences::select_part(&[selector.to_string()], fleet)?;
     snapshot
         .rows
         .retain(|row| selection.has_target(&row.target) && selection.has_agent(&row.agent));
     snapshot.agents.retain(|agent| selection.has_agent(&agent.name));
     snapshot.invited.retain(|(agent, _)| selection.has_agent(agent));
-    Ok(tables(&snapshot, &[], &[], columns))
+    Ok(())
 }
 
 /// Formats one target's state, failing agents, recent outages, alert receivers and settings.

@@ -1,7 +1,8 @@
 //! `tcpmon-manager validate`: checks a fleet file and lists every problem with its position.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use crate::base::json;
 use crate::base::text::encoding;
@@ -9,21 +10,36 @@ use crate::base::units::{Host, pluralize};
 use crate::manager::command::args::{DATA, INSECURE, data_dir, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::tokens;
-use crate::manager::fleet_file::check;
-use crate::manager::fleet_file::read_bytes;
-use crate::model::config::{Fleet, misspelled_scheme};
+use crate::manager::fleet_file::{
+    KeyFiles, effective_key_rule, find_problems, list_problems, read_bytes,
+};
+use crate::model::config::{Fleet, Problem, misspelled_scheme};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
+
+const NO_SECRETS: &str = "--no-secrets";
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager validate",
     about: "Checks a fleet file and lists every problem with its line and column.",
-    usage: &["tcpmon-manager validate [FILE] [--insecure] [--data DIR]"],
-    opts: &[INSECURE, DATA],
+    usage: &["tcpmon-manager validate [FILE] [--no-secrets] [--json] [--insecure] [--data DIR]"],
+    opts: &[
+        "--no-secrets  don't open the key, token, password and webhook files, which a CI job \
+         usually lacks",
+        "--json  print the problems and warnings as a JSON document",
+        INSECURE,
+        DATA,
+    ],
     more: "Each problem is printed to stderr as FILE:LINE:COLUMN: KEY: MESSAGE. The exit code is 1 \
            if there are any.",
     free_max: 1,
 };
+
+/// A fleet file that has no problems.
+struct ValidFile {
+    fleet: Fleet,
+    warnings: Vec<String>,
+}
 
 /// Runs the `validate` command. Returns a summary of the fleet file followed by any warnings, or
 /// fails with a list of its problems.
@@ -32,39 +48,76 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         Some(path) => PathBuf::from(path),
         None => startup_fleet_path(args)?,
     };
-    let fleet = check(&path, key_rule(args))?;
+    let outcome = match read_bytes(&path) {
+        Ok(bytes) => check(args, &path, &bytes),
+        Err(error) if args.flag("--json") => {
+            Err(vec![Problem { text: error.to_string(), ..Problem::default() }])
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if args.flag("--json") {
+        let document = to_json(&path, &outcome);
+        return match outcome {
+            Ok(_) => Ok(document),
+            Err(_) => Err(EarlyExit::Printed(document, ExitCode::FAILURE)),
+        };
+    }
 
+    let ValidFile { fleet, warnings } = outcome.map_err(|found| list_problems(&path, found))?;
     let file = path.display();
     let agents = pluralize(fleet.agents.len(), "agent");
     let targets = pluralize(fleet.targets.len(), "target");
     let mut out = format!("{file}: ok: {agents}, {targets}\n");
-    if let Some(warning) = fleet.unprobed_warning() {
-        out += &format!("warning: {warning}\n");
-    }
-    let target_warnings = name_warnings(&fleet).chain(fleet.cron_zone_warnings());
-    for warning in target_warnings.chain(scheme_warnings(&read_bytes(&path)?)) {
-        out += &format!("warning: {warning}\n");
-    }
-    let credential_warnings = fleet.credential_warnings(&environment::variable);
-    for warning in environment_warnings(&fleet).into_iter().chain(credential_warnings) {
-        out += &format!("warning: {warning}\n");
-    }
-    for warning in tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()) {
-        out += &format!("warning: {warning}\n");
-    }
-    for target in &fleet.targets {
-        let Some(preset) = target.exchange.http_preset() else { continue };
-        for warning in preset.literal_warnings() {
-            out += &format!("warning: target {}: {warning}\n", target.name);
-        }
-    }
-    for warning in fleet.secret_warnings() {
+    for warning in warnings {
         out += &format!("warning: {warning}\n");
     }
     if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }
     Ok(out)
+}
+
+fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Problem>> {
+    let fleet = if args.flag(NO_SECRETS) {
+        find_problems(bytes, path, key_rule(args), KeyFiles::Skip)?
+    } else {
+        find_problems(bytes, path, effective_key_rule(path, key_rule(args)), KeyFiles::Open)?
+    };
+
+    let mut warnings = Vec::from_iter(fleet.unprobed_warning());
+    warnings.extend(name_warnings(&fleet));
+    warnings.extend(fleet.cron_zone_warnings());
+    warnings.extend(scheme_warnings(bytes));
+    warnings.extend(environment_warnings(&fleet));
+    warnings.extend(fleet.credential_warnings(&environment::variable));
+    if !args.flag(NO_SECRETS) {
+        warnings.extend(tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()));
+    }
+    for target in &fleet.targets {
+        let Some(preset) = target.exchange.http_preset() else { continue };
+        for warning in preset.literal_warnings() {
+            warnings.push(format!("target {}: {warning}", target.name));
+        }
+    }
+    warnings.extend(fleet.secret_warnings());
+    Ok(ValidFile { fleet, warnings })
+}
+
+fn to_json(path: &Path, outcome: &Result<ValidFile, Vec<Problem>>) -> String {
+    let problems = outcome.as_ref().err().into_iter().flatten();
+    let warnings = outcome.as_ref().map_or(Vec::new(), |valid| valid.warnings.clone());
+    json::document(|o| {
+        o.field("valid", &outcome.is_ok())
+            .str("file", &path.to_string_lossy())
+            .objects("problems", problems, |o, problem| {
+                let has_position = problem.line > 0;
+                o.or_null("line", has_position.then_some(problem.line as u64))
+                    .or_null("column", has_position.then_some(problem.column as u64))
+                    .or_null("key", Some(problem.path.clone()).filter(|key| !key.is_empty()))
+                    .str("message", &problem.text);
+            })
+            .field("warnings", &warnings);
+    })
 }
 
 /// Returns the `--http-token-file` of the running manager, if there is one.

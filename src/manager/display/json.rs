@@ -16,7 +16,11 @@ pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]
                 o.field("name", name).field("expired", &(!can_join).then_some(true));
             })
             .objects("alerts", receivers, write_receiver)
-            .objects("exports", exports, write_export);
+            .objects("exports", exports, write_export)
+            .object("fleet", |o| {
+                let (since, problems) = snapshot.rejection.clone().unzip();
+                o.or_null("rejected", problems).or_null("rejected_since", since);
+            });
     })
 }
 

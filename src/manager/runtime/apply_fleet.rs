@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Core, FleetFile, lock};
+use super::{Core, lock};
 use crate::base::error::{Error, Result};
 use crate::manager::collect::link::Link;
 use crate::manager::fleet_file;
@@ -231,7 +231,8 @@ impl Core {
     ///
     /// Fails if the file doesn't exist, or if it is invalid and there is no usable earlier version.
     pub fn load_at_startup(self: &Arc<Core>, path: &Path) -> Result<()> {
-        let Err(error) = self.load(path) else {
+        let _loading = lock(&self.loading);
+        let Err(error) = self.read_and_apply(path) else {
             return Ok(());
         };
         let last = fleet_file::load_copy(self.data(), path, self.options.key_rule, self.now());
@@ -240,48 +241,67 @@ impl Core {
             _ => return Err(error),
         };
 
+        // Record the rejection before the receivers start, or they would report that it is over.
+        let now = self.now();
+        lock(&self.load_status).update(Some(error.clone()), now);
         let mut file = lock(&self.file);
-        self.apply(fleet).map_err(|_| error.clone())?;
+        if self.apply(fleet).is_err() {
+            lock(&self.load_status).update(None, now);
+            return Err(error);
+        }
         file.path = Some(path.to_path_buf());
-        self.reject_file(&mut file, &path.display().to_string(), error);
+        self.log_rejection(&path.display().to_string(), &error);
         Ok(())
     }
 
     /// Reloads the fleet file if it has changed. A failed load is always retried, because the cause
     /// may be in a file that the fleet file refers to.
     pub(super) fn reload_if_changed(self: &Arc<Core>) {
-        let FleetFile { path: Some(path), stamp: previous_stamp, error, .. } =
-            lock(&self.file).clone()
-        else {
-            return;
-        };
-        let stamp = files::stamp(&path);
         // Reload the fleet file if the system clock was stepped, in either direction, and the
         // recorded time of a fleet edit is now wrong. Reloading corrects that time.
-        let is_misdated = self.fleet().catalogue.is_misdated(self.now());
-        if stamp == previous_stamp && error.is_none() && !is_misdated {
-            return;
-        }
-        let changed = format!("{} changed on disk", path.display());
-        match self.load(&path) {
-            Ok(()) => self.notice(format!("{changed}: loaded")),
-            Err(error) => {
-                let mut file = lock(&self.file);
-                file.stamp = stamp;
-                self.reject_file(&mut file, &changed, error);
-            }
+        if self.is_file_pending() || self.fleet().catalogue.is_misdated(self.now()) {
+            // The error has been logged and recorded.
+            let _ = self.reload();
         }
     }
 
-    /// Records that the fleet file was rejected, and reports the error unless it is the same as the
-    /// previous one.
-    fn reject_file(&self, file: &mut FleetFile, subject: &str, error: Error) {
-        if file.error.as_ref() != Some(&error) {
-            self.notice(format!("{subject}: not loaded; the previous configuration stays active"));
-            for line in error.to_string().lines() {
-                self.notice(line.to_string());
+    /// Returns whether the fleet file has changed since it was applied, or was rejected.
+    fn is_file_pending(&self) -> bool {
+        let file = lock(&self.file);
+        let has_changed = file.path.as_ref().is_some_and(|path| files::stamp(path) != file.stamp);
+        has_changed || self.load_error().is_some()
+    }
+
+    /// Applies the fleet file, even if its size and modification time are unchanged. Does nothing
+    /// if no file has been loaded yet.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Core::load`], and records that the file is rejected.
+    pub(crate) fn reload(self: &Arc<Core>) -> Result<()> {
+        let _loading = lock(&self.loading);
+        let Some(path) = self.fleet_path() else { return Ok(()) };
+        let was_pending = self.is_file_pending();
+        let changed = format!("{} changed on disk", path.display());
+        let outcome = self.read_and_apply(&path);
+        match &outcome {
+            Ok(()) if was_pending => self.notice(format!("{changed}: loaded")),
+            Ok(()) => {}
+            Err(error) => {
+                let now = self.now();
+                let is_new = lock(&self.load_status).update(Some(error.clone()), now);
+                if is_new {
+                    self.log_rejection(&changed, error);
+                }
             }
-            file.error = Some(error);
+        }
+        outcome
+    }
+
+    fn log_rejection(&self, subject: &str, error: &Error) {
+        self.notice(format!("{subject}: not loaded; the previous configuration stays active"));
+        for line in error.to_string().lines() {
+            self.notice(line.to_string());
         }
     }
 }

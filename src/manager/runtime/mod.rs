@@ -5,6 +5,7 @@ pub mod accept_agents;
 mod apply_fleet;
 mod forget;
 mod heartbeats;
+mod load_status;
 mod private_targets;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use self::load_status::LoadStatus;
 use crate::base::error::{Error, Result};
 use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
@@ -25,6 +27,7 @@ use crate::manager::exporter::Exports;
 use crate::manager::fleet_file::{self, CatalogueSource};
 use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
+use crate::model::alert::Subject;
 use crate::model::config::{Catalogue, Fleet};
 use crate::model::{Name, Wall};
 use crate::sys::clock;
@@ -39,12 +42,10 @@ const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
 const RETAIN_ROUNDS: u64 = 60;
 
 /// The state of the file from which the current fleet was loaded.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct FleetFile {
     path: Option<PathBuf>,
     stamp: Option<Stamp>,
-    /// The error from the last attempt to load the file. Loading is retried while this is set.
-    error: Option<Error>,
     /// The contents of the loaded fleet file, held until a copy has been saved for the manager's
     /// next start. `None` after that.
     unsaved: Option<Vec<u8>>,
@@ -57,7 +58,12 @@ pub struct Core {
     shared: Arc<Shared>,
     /// The lock on the data directory, until [`Core::watch_data_dir`] takes it over.
     lock: Mutex<Option<DirLock>>,
+    /// Held from reading the fleet file until it is applied, so that an older version can't
+    /// overtake a newer one.
+    loading: Mutex<()>,
     file: Mutex<FleetFile>,
+    /// This is separate from `file`, whose lock is held while writing to the disk.
+    load_status: Mutex<LoadStatus>,
     /// Held during an evaluation round and while a fleet is being applied, so that no round sees a
     /// mixture of two fleets or a partly replayed history.
     evaluation: Mutex<()>,
@@ -98,7 +104,9 @@ impl Core {
             places: Mutex::new(private_targets::Places::load(&options.data)?),
             shared: Arc::new(Shared::load(options)?),
             lock: Mutex::new(lock),
+            loading: Mutex::default(),
             file: Mutex::default(),
+            load_status: Mutex::default(),
             evaluation: Mutex::default(),
             links: Mutex::default(),
             receivers: Receivers::default(),
@@ -134,6 +142,12 @@ impl Core {
     ///
     /// The error lists every problem, one per line. The current fleet is then unchanged.
     pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
+        let _loading = lock(&self.loading);
+        self.read_and_apply(path)
+    }
+
+    /// Does the work of [`Core::load`]. The caller must hold the lock on [`Core::loading`].
+    fn read_and_apply(self: &Arc<Core>, path: &Path) -> Result<()> {
         let stamp = files::stamp(path);
         let bytes = fleet_file::read_bytes(path)?;
         let mut fleet = fleet_file::parse_and_check(&bytes, path, self.options.key_rule)?;
@@ -154,8 +168,10 @@ impl Core {
         }
         let path = Some(path.to_path_buf());
         let saved_catalogue = file.saved_catalogue.take();
-        *file = FleetFile { path, stamp, error: None, unsaved: Some(bytes), saved_catalogue };
+        *file = FleetFile { path, stamp, unsaved: Some(bytes), saved_catalogue };
         drop(file);
+        let now = self.now();
+        lock(&self.load_status).update(None, now);
         self.save_fleet_copy();
         Ok(())
     }
@@ -280,7 +296,13 @@ impl Core {
 
     /// Returns the error from the last attempt to load the fleet file, or `None` if it succeeded.
     pub fn load_error(&self) -> Option<Error> {
-        lock(&self.file).error.clone()
+        lock(&self.load_status).error.clone()
+    }
+
+    /// If the fleet file is rejected, returns since when, and its problems, one per line.
+    pub(crate) fn rejection(&self) -> Option<(Wall, String)> {
+        let status = lock(&self.load_status);
+        status.error.as_ref().map(|error| (status.since, error.to_string()))
     }
 
     /// Returns a snapshot of the state of all targets and agents, including invited agents that
@@ -293,6 +315,7 @@ impl Core {
             .iter()
             .map(|agent| (agent.name.clone(), invitations::is_valid(self.data(), &agent.name, now)))
             .collect();
+        snapshot.rejection = self.rejection();
         snapshot
     }
 
@@ -320,6 +343,8 @@ impl Core {
         let silences = self.silences();
         let mut receivers = self.receivers.facts();
         receivers.extend(self.exports.conditions());
+        let fleet_file = Subject::FleetFile(self.options.name.clone());
+        receivers.insert(fleet_file, lock(&self.load_status).fact(now));
 
         let mut board = self.board();
         board.receivers = receivers;
@@ -346,6 +371,9 @@ impl Core {
         if let Some(ClockChange::Set(by_ms)) = change {
             self.board().shift_times(by_ms);
             self.receivers.move_times(by_ms);
+            let mut status = lock(&self.load_status);
+            status.since = status.since.offset_by(by_ms);
+            drop(status);
             for link in self.all_links() {
                 link.move_times(by_ms);
             }

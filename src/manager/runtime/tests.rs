@@ -213,3 +213,27 @@ fn a_fleet_is_copied_once_and_in_force_before() {
     core.run_housekeeping(1);
     assert_eq!(files::stamp(&copy), written);
 }
+
+#[test]
+fn a_fleet_file_that_stays_rejected_causes_one_alert_across_a_restart() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    time::set_wall_at_zero(T0);
+    let mut played = Played::start(0);
+    let path = Path::new("/fleet.json");
+    let good = fleet_file::read_bytes(path).unwrap();
+    // The first mistake is corrected in time.
+    for (until, content) in [(290, &b"{"[..]), (300, &good), (700, br#"{"targetz":[]}"#)] {
+        files::replace(path, content).unwrap();
+        played.run(until, 0);
+    }
+    played.core = Core::assemble(ManagerOptions::of_test(Path::new("/manager")), None).unwrap();
+    played.core.load_at_startup(path).unwrap();
+    played.run(1_100, 0);
+    files::replace(path, &good).unwrap();
+    played.run(1_200, 0);
+
+    played.said.retain(|(_, text)| text.starts_with("manager main"));
+    let [(600, rejected), (1_101, loaded)] = &played.said[..] else { panic!("{:?}", played.said) };
+    assert!(rejected.contains("rejects its fleet file") && rejected.contains("targetz"));
+    assert_eq!(loaded, "manager main has loaded its fleet file");
+}

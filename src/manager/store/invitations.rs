@@ -24,7 +24,7 @@ use crate::sys::files::{self, KeyFile, KeyHolder, StateFile};
 pub use crate::compat::in_manager_store_invitations::*;
 
 /// How long an invitation remains valid.
-const VALID_FOR: Duration = Duration::from_secs(86_400);
+pub(crate) const VALID_FOR: Duration = Duration::from_secs(86_400);
 
 /// Maximum size of an agent's list of revoked keys, which is enough for 3,000 keys.
 const REVOKED_BYTES_MAX: usize = 64 * 1024;

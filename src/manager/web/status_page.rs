@@ -69,7 +69,7 @@ pub fn render(view: &View, query: &Query) -> Page {
 
     let problems =
         if query.has_filter() { Html::default() } else { current_problems(&table, &total) };
-    add_verdict(&mut page, view, query, problems);
+    add_verdict(&mut page, view, query, rejection_notice(view) + problems);
 
     if !view.targets.is_empty() {
         add_targets(&mut page, &table, query);
@@ -620,6 +620,16 @@ fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> Html {
         return html!("<span class=\"i {}\">{}</span>", class, link);
     }
     html!("<span class=\"i {}\">{} <small>{}</small></span>", class, link, Html::join(notes, ", "))
+}
+
+/// Tells the operator that the fleet file is rejected, if it is, with its first problem.
+fn rejection_notice(view: &View) -> Html {
+    let rejection = view.operator.as_ref().and_then(|operator| operator.rejection());
+    let Some((_, problems)) = rejection else { return Html::default() };
+    html!(
+        "<p class=\"i slow\">The fleet file is rejected, so the previous configuration stays active. <small>{}</small></p>",
+        problems.lines().next().unwrap_or_default()
+    )
 }
 
 /// Lists the alert receivers whose deliveries are failing, with the reason.

@@ -91,6 +91,11 @@ impl OperatorView {
         self.core.receivers.all()
     }
 
+    /// If the fleet file is rejected, returns since when, and its problems, one per line.
+    pub fn rejection(&self) -> Option<(Wall, String)> {
+        self.core.rejection()
+    }
+
     /// Returns a target's entry in the fleet file.
     pub fn config(&self, target: &ListedTarget) -> &FleetTarget {
         &self.fleet.targets[target.position.index]

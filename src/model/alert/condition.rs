@@ -49,7 +49,10 @@ impl Condition {
             }
             (
                 Condition::Fine,
-                Subject::Certificate(_) | Subject::Receiver(_) | Subject::Export(_),
+                Subject::Certificate(_)
+                | Subject::Receiver(_)
+                | Subject::Export(_)
+                | Subject::FleetFile(_),
             ) => "good",
             _ => self.as_str(),
         }
@@ -73,7 +76,8 @@ impl Condition {
                 | Subject::Backup(_)
                 | Subject::Coverage(_)
                 | Subject::Receiver(_)
-                | Subject::Export(_),
+                | Subject::Export(_)
+                | Subject::FleetFile(_),
                 _,
             ) => EventKind::Agent,
             (Subject::Manager(_), _) => EventKind::Alive,

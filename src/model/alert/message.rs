@@ -24,10 +24,12 @@ impl Subject {
 }
 
 type Constructor = fn(Name) -> Subject;
-const KINDS: [(&str, Constructor); 10] = [
+const KINDS: [(&str, Constructor); 11] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
     ("places", Subject::Locations),
+    // Try this before `manager`, because its events have that key too.
+    ("fleet", Subject::FleetFile),
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
     ("export", Subject::Export),
@@ -50,9 +52,11 @@ impl Field for Subject {
     fn write(&self, out: &mut String) {
         object(out, |o| {
             o.field(self.key(), self.name());
-            // Older releases don't know these subjects, and read them as the agent.
-            if matches!(self, Subject::Line(_) | Subject::Backup(_)) {
-                o.field("agent", self.name());
+            // Older releases don't know these subjects, and read them as the agent or the manager.
+            match self {
+                Subject::Line(name) | Subject::Backup(name) => _ = o.field("agent", name),
+                Subject::FleetFile(name) => _ = o.field("manager", name),
+                _ => {}
             }
         });
     }
@@ -70,6 +74,8 @@ impl Notification {
                 Subject::Certificate(_) => "certificate",
                 Subject::Coverage(_) if event.is_recovery() => "monitoring again",
                 Subject::Coverage(_) => "cannot check targets",
+                Subject::FleetFile(_) if event.is_recovery() => "fleet file loaded",
+                Subject::FleetFile(_) => "fleet file rejected",
                 Subject::Line(_) if event.is_past() => "line degraded earlier",
                 Subject::Line(_) if event.is.is_fine() => "line up",
                 Subject::Line(_) if !event.is_recovery() => "line degraded",
@@ -191,9 +197,11 @@ impl Field for AlertEvent {
             }
             _ => None,
         };
+        let is_fleet_file = matches!(self.subject, Subject::FleetFile(_));
         object(out, |o| {
             o.field("kind", &self.on)
                 .field("agent", &agent)
+                .field("manager", &is_fleet_file.then(|| self.subject.name().clone()))
                 .field(key, self.subject.name())
                 .field("address", &self.address)
                 .str("state", self.is.condition.display_name(&self.subject))

@@ -296,6 +296,8 @@ pub enum Subject {
     Line(Name),
     /// The backup line of an agent's site. It is [`Condition::Partly`] while it is in use.
     Backup(Name),
+    /// The fleet file of the named manager. It is [`Condition::Trouble`] while it is rejected.
+    FleetFile(Name),
 }
 
 impl Subject {
@@ -310,7 +312,8 @@ impl Subject {
             | Subject::Export(name)
             | Subject::Coverage(name)
             | Subject::Line(name)
-            | Subject::Backup(name) => name,
+            | Subject::Backup(name)
+            | Subject::FleetFile(name) => name,
         }
     }
 

@@ -15,6 +15,9 @@ const BOUNDS_US: [u64; 14] = [
 /// The values of the `phase` label.
 pub const PHASES: [&str; 6] = ["resolve", "connect", "tls", "first_byte", "match", "close"];
 
+/// The header of the metric for a certificate's expiry, under the name that blackbox_exporter uses.
+pub(crate) const CERT_EXPIRY_HEADER: &str = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
+
 /// The counters for one agent's probes of one target. There may be 100,000 of these, so the struct
 /// must stay small.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -146,12 +149,11 @@ fn expiry_seconds(certificate: &Certificate) -> f64 {
 pub fn tls_metrics(tls: &Tls) -> Vec<Metric<'_>> {
     let presented = tls.certificate.as_ref();
     let trusted = presented.filter(|certificate| certificate.trust == Some(Trust::Trusted));
-    let earliest_expiry_header = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
     let chain_expiry_header = "probe_ssl_last_chain_expiry_timestamp_seconds gauge Expiry of the certificate chain if a trusted CA has signed it, in Unix time.";
     let version = ("version", &*tls.version);
     let cipher = ("cipher", &*tls.cipher);
     vec![
-        (earliest_expiry_header, one(presented.map(expiry_seconds))),
+        (CERT_EXPIRY_HEADER, one(presented.map(expiry_seconds))),
         (chain_expiry_header, one(trusted.map(expiry_seconds))),
         ("probe_tls_version_info gauge The TLS version.", vec![(Some(version), 1.0)]),
         ("probe_tls_cipher_info gauge The cipher suite.", vec![(Some(cipher), 1.0)]),

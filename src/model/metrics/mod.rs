@@ -9,6 +9,7 @@ mod counters;
 
 use std::fmt::Write;
 
+pub(crate) use counters::CERT_EXPIRY_HEADER;
 pub use counters::{LabelledTally, PHASES, Tally, tls_metrics, write_rows};
 
 /// The `Content-Type` of the text format.

@@ -2,11 +2,22 @@
 
 use std::time::Duration;
 
-use super::webhook_formats::build_requests;
+use super::webhook_formats::{build_requests, is_pushover};
 use crate::base::secret::{Credentials, SecretHeader};
 use crate::base::units::{HttpUrl, percent_encode};
 use crate::model::alert::{Endpoint, Notification, PayloadFormat};
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
+
+/// The status codes from 400 to 499.
+static CLIENT_ERRORS: [u16; 100] = {
+    let mut statuses = [0; 100];
+    let mut index = 0;
+    while index < statuses.len() {
+        statuses[index] = 400 + index as u16;
+        index += 1;
+    }
+    statuses
+};
 
 /// A webhook that is ready to use: the environment variables in its URL and headers have been
 /// expanded.
@@ -50,7 +61,7 @@ impl Webhook {
                 headers: &headers,
                 body: request.body.as_bytes(),
                 timeout: self.timeout,
-                refusals: refusals(&self.format),
+                refusals: refusals(&self.format, &request.url),
             };
             match send(post) {
                 // Continue after a rejected event, so that it doesn't block the remaining ones.
@@ -80,13 +91,41 @@ fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> 
 /// Returns the HTTP status codes that the given service uses to reject a request permanently. Only
 /// 410 is permanent for every service (RFC 9110, section 15.5.11). Other codes may be temporary,
 /// for example while a server restarts behind a proxy.
-fn refusals(format: &PayloadFormat) -> PermanentStatuses {
+fn refusals(format: &PayloadFormat, url: &HttpUrl) -> PermanentStatuses {
     match format {
+        // Pushover blocks clients that repeat a request after any 4xx status, including the 429
+        // for an exhausted monthly quota (see "Being Friendly to our API" in its documentation).
+        _ if is_pushover(url) => {
+            PermanentStatuses { content: &[400, 413], everything: &CLIENT_ERRORS }
+        }
         // Don't retry after these status codes, because Discord restricts clients that repeat
         // invalid requests (see "Rate Limits" in its documentation).
         PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404, 410] },
         // These codes follow the retry rules in PagerDuty's "Events API v2" documentation.
         PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[410] },
         _ => PermanentStatuses { content: &[], everything: &[410] },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_client_error_of_pushover_is_retried_at_once() {
+        let format = PayloadFormat::Template("{{subject}}".to_string());
+        for (url, is_pushover) in [
+            ("https://api.pushover.net/1/messages.json", true),
+            ("https://api.pushover.net/1/messages.json?token=t&user=u", true),
+            ("https://example.org/1/messages.jsonl", false),
+        ] {
+            let PermanentStatuses { content, everything } =
+                refusals(&format, &url.parse().unwrap());
+            assert_eq!(content.contains(&400), is_pushover, "{url}");
+            for status in [401, 404, 429] {
+                assert_eq!(everything.contains(&status), is_pushover, "{url} {status}");
+            }
+            assert!(!everything.contains(&500));
+        }
     }
 }

@@ -156,7 +156,12 @@ pub fn build_requests(
 /// in the URL because templates can't refer to environment variables.
 fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
     let is_object = template.starts_with('{') && is_json(template);
-    url.target.starts_with("/1/messages.json?") && is_object && template.contains("\"message\"")
+    is_pushover(url) && is_object && template.contains("\"message\"")
+}
+
+/// Returns whether `url` is that of Pushover's "Message API". The host may be a relay.
+pub(super) fn is_pushover(url: &HttpUrl) -> bool {
+    url.target.split('?').next() == Some("/1/messages.json")
 }
 
 /// Inserts zero-width spaces so that chat services don't turn the text into mentions or links.

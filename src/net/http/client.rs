@@ -20,6 +20,8 @@ use crate::sys::clock;
 /// How long to wait for the rest of an error response, which may contain a retry delay.
 const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(1);
 const ERROR_BODY_BYTES_MAX: usize = 8 * 1024;
+/// The host that serves the output of Google Apps Script.
+const APPS_SCRIPT_OUTPUT: &str = "script.googleusercontent.com";
 /// Maximum retry delay that a server can request.
 const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
@@ -66,7 +68,8 @@ impl From<Error> for DeliveryError {
 /// The status codes that a service documents as permanent failures.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PermanentStatuses {
-    /// Status codes which mean that the service won't accept this particular message.
+    /// Status codes which mean that the service won't accept this particular message. They take
+    /// precedence over `everything`.
     pub content: &'static [u16],
     /// Status codes indicating that the service will reject every message sent to this URL.
     pub everything: &'static [u16],
@@ -75,10 +78,10 @@ pub struct PermanentStatuses {
 impl PermanentStatuses {
     fn retry_policy(self, status: u16, pause: Duration) -> Retry {
         match status {
+            _ if self.content.contains(&status) => Retry::SkipMessage,
             _ if self.everything.contains(&status) => Retry::Hourly,
             // Status 413 means "Content Too Large" (RFC 9110, section 15.5.14).
             413 => Retry::Shorter,
-            _ if self.content.contains(&status) => Retry::SkipMessage,
             _ => Retry::After(pause),
         }
     }
@@ -144,7 +147,7 @@ impl Post<'_> {
             .and_then(|connection| deliver(connection, self.url, request, self.timeout))
             .context(|| error_context.to_string())?;
         let status = response.status;
-        if status / 100 == 2 {
+        if status / 100 == 2 || is_apps_script_receipt(&response) {
             return Ok(());
         }
         let text = format!("{error_context}: answered {status} {}", reason_phrase(status));
@@ -226,14 +229,26 @@ fn describe_io_error(error: &io::Error, timeout: Duration) -> String {
     }
 }
 
+/// Returns whether the response is how Google Apps Script confirms a request: it runs the script,
+/// and then redirects to its output (see "Redirects" in the guide to its Content service).
+fn is_apps_script_receipt(response: &Receipt) -> bool {
+    response.status == 302
+        && location(response).is_some_and(|url| url.address.host.to_string() == APPS_SCRIPT_OUTPUT)
+}
+
+/// Returns the response's `Location`, if that is an absolute URL.
+fn location(response: &Receipt) -> Option<HttpUrl> {
+    String::from_utf8_lossy(response.headers.get("location")?).parse().ok()
+}
+
 /// Describes a redirect as a suffix for an error message, or returns an empty string if there is no
 /// `Location` header. The new path is omitted because it may be a secret.
 fn describe_redirect(response: &Receipt, from: &HttpUrl) -> String {
-    let Some(location) = response.headers.get("location") else {
+    if response.headers.get("location").is_none() {
         return String::new();
-    };
-    match String::from_utf8_lossy(location).parse::<HttpUrl>() {
-        Ok(url) if url.origin() != from.origin() => format!(": redirected to {}", url.origin()),
+    }
+    match location(response) {
+        Some(url) if url.origin() != from.origin() => format!(": redirected to {}", url.origin()),
         _ => ": redirected to another path".to_string(),
     }
 }
@@ -483,6 +498,31 @@ mod tests {
             error,
             "post to http://nowhere.example: resolve nowhere.example: there is no such name"
         );
+    }
+
+    #[test]
+    fn only_the_redirect_of_google_apps_script_counts_as_delivered() {
+        for (status, location, is_delivered) in [
+            (
+                302,
+                "https://script.googleusercontent.com/macros/echo?user_content_key=a-_&lib=b",
+                true,
+            ),
+            (307, "https://script.googleusercontent.com/macros/echo", false),
+            (
+                302,
+                "https://accounts.google.com/ServiceLogin?continue=script.googleusercontent.com",
+                false,
+            ),
+            (302, "https://script.googleusercontent.com.example/", false),
+            (302, "/script.googleusercontent.com", false),
+        ] {
+            let response =
+                format!("HTTP/1.1 {status} X\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n");
+            let (url, server) = serve(move |s| s.write_all(response.as_bytes()).unwrap());
+            assert_eq!(posted(&url, b"{}", LONG).is_ok(), is_delivered, "{status} {location}");
+            server.join().unwrap();
+        }
     }
 
     /// What a service says of itself decides, and else only that something is too large.

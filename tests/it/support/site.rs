@@ -83,7 +83,8 @@ impl Site {
         let mut command = program("tcpmon-manager");
         command.args(words);
         // These take no fleet file: the data directory is enough.
-        let asks = ["status", "silence", "unsilence", "watch", "audit"].contains(&words[0]);
+        let asks = ["status", "silence", "unsilence", "watch", "audit", "reload", "invite"]
+            .contains(&words[0]);
         if asks {
             command.arg("--data").arg(self.path("manager"));
             command

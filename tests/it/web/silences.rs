@@ -3,6 +3,9 @@
 use std::fs;
 use std::net::SocketAddr;
 
+use tcpmon::base::units::{Wall, timestamp};
+use tcpmon::sys::clock;
+
 use super::{restrict, serve, site};
 use crate::support::{Answer, ask, get, get_with, until};
 
@@ -45,6 +48,11 @@ fn clients_with_the_token_can_set_and_lift_silences() {
         (r#"{"target":"t1","for":"99d"}"#, 400, "for: expected a duration from 1s to 30d"),
         (r#"{"target":"t*","for":"1h"}"#, 400, "target: expected the name"),
         (r#"{"target":"t7","for":"1h"}"#, 404, "no target is named t7"),
+        (r#"{"target":"t1","for":"1h","from":"soon"}"#, 400, "from: expected"),
+        (r#"{"target":"t1","for":"1h","from":true}"#, 400, "from: expected Unix milliseconds"),
+        (r#"{"target":"t1","for":"1h","from":1800000000}"#, 400, "over already"),
+        (r#"{"target":"t1","for":"1h","from":1800000000000000}"#, 400, "next ten years"),
+        (r#"{"target":"t1","for":"1h","note":"a\nb"}"#, 400, "note: expected a line"),
         (&"x".repeat(4_097), 413, "larger than 4096 bytes"),
     ] {
         post(http, &[BEARER], body).status(status).has(text);
@@ -52,6 +60,15 @@ fn clients_with_the_token_can_set_and_lift_silences() {
     shows(&link("", "Lift the silence"));
     lift("t1").status(200).has(r#"{"muted":[]}"#);
     manager.stderr.line("silence of t1 is lifted by HTTP from 127.0.0.1");
+
+    let tomorrow = Wall((clock::wall().0 / 1000 + 86_400) * 1000);
+    let listed =
+        format!(r#""from":{},"until":{},"note":"firmware""#, tomorrow.0, tomorrow.0 + 1000);
+    for from in [tomorrow.0.to_string(), format!("{:?}", timestamp(tomorrow))] {
+        let body = format!(r#"{{"target":"t1","for":"1s","from":{from},"note":"firmware","x":1}}"#);
+        post(http, &[BEARER], &body).status(200).has(&listed);
+        lift("t1").status(200).has(r#"{"muted":[]}"#);
+    }
 }
 
 #[test]

@@ -331,7 +331,7 @@ impl Comparison<'_> {
             Subject::Agent(name) | Subject::Line(name) | Subject::Backup(name) => {
                 self.wants(EventKind::Agent) && self.part.has_agent(name)
             }
-            Subject::Receiver(_) | Subject::Export(_) => {
+            Subject::Receiver(_) | Subject::Export(_) | Subject::FleetFile(_) => {
                 self.wants(EventKind::Agent) && *self.part == Selection::default()
             }
             Subject::Coverage(_) => self.wants(EventKind::Agent),
