@@ -462,6 +462,16 @@ pub(crate) mod in_manager_command_status {
     };
 }
 
+pub(crate) mod in_manager_display_locations {
+    use crate::model::FailureKind;
+    use crate::model::wording::Reason;
+
+    /// Returns a short label for a failure kind.
+    pub fn failure_label(why: FailureKind) -> &'static str {
+        Reason::of_probe(why, "").category()
+    }
+}
+
 pub(crate) mod in_manager_fleet_file {
     pub use crate::manager::fleet_file::{
         absolute_path as whole, attach_catalogue as remember, base_dir as base_of,

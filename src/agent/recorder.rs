@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use super::spool::Spool;
 
+use crate::model::heartbeat::JobRun;
 use crate::model::line::LineEvidence;
 use crate::model::record::Body;
 use crate::model::{
-    Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros, millis,
+    Failure, INTERVAL_MIN, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros,
+    millis,
 };
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
@@ -69,6 +71,8 @@ struct LatestResults {
     /// Each target's last recorded note (a caveat about a successful probe), and when it was
     /// recorded.
     notes: HashMap<Name, (String, Mono)>,
+    /// Each heartbeat's last recorded check-in, and when it was recorded.
+    runs: HashMap<Name, (JobRun, Mono)>,
     /// The last recorded difference between the wall clock and the monotonic clock, in
     /// microseconds.
     wall_offset: Option<i128>,
@@ -122,7 +126,9 @@ impl Recorder {
     /// Records an event other than a probe result.
     pub fn record_event(&self, at: Wall, body: &Body) {
         if let Body::Began { target, .. } | Body::Ended { target, .. } = body {
-            lock(&self.table).notes.remove(target);
+            let mut table = lock(&self.table);
+            table.notes.remove(target);
+            table.runs.remove(target);
         }
         if let Body::Ended { target, .. } = body {
             let mut table = lock(&self.table);
@@ -220,6 +226,21 @@ impl Recorder {
         let body =
             Body::Note { boot, up_ms, target: target.clone(), text: note.unwrap_or_default() };
         self.spool.push(clock::wall(), &body);
+    }
+
+    /// Records a heartbeat's latest check-in, unless it was recorded recently. In a flood of
+    /// check-ins, those that follow a record too closely are left out.
+    pub(crate) fn record_run(&self, target: &Name, run: JobRun, now: Mono) {
+        let mut table = lock(&self.table);
+        if let Some((recorded, at)) = table.runs.get(target) {
+            let pause = if *recorded == run { REPEAT_INTERVAL } else { INTERVAL_MIN };
+            if now.since(*at) < pause {
+                return;
+            }
+        }
+        table.runs.insert(target.clone(), (run, now));
+        let HostUptime { boot, up_ms } = uptime_at(clock::mono());
+        self.spool.push(clock::wall(), &Body::CheckIn { boot, up_ms, target: target.clone(), run });
     }
 
     /// Writes a clock record if none has been written yet, or if the wall clock has been stepped.

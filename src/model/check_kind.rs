@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::heartbeat::{CheckInSettings, CronHeartbeat, Timing};
 use super::http::HttpCheck;
-use super::{DnsCheck, FailureKind, Heartbeat};
+use super::{DnsCheck, Heartbeat};
 
 /// What a probe of a target does.
 ///
@@ -113,20 +113,6 @@ impl CheckKind {
         match self {
             Self::Heartbeat(_) | Self::Cron(_) => true,
             Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
-        }
-    }
-
-    /// Returns this kind's own short label for a result, where `why` is `None` for a success.
-    /// Returns `None` if the latency or the reason for the failure describes the result.
-    pub(crate) fn result_label(&self, why: Option<FailureKind>) -> Option<&'static str> {
-        match self {
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => None,
-            Self::Heartbeat(_) | Self::Cron(_) => Some(match why {
-                None => "on time",
-                Some(FailureKind::Timeout) => "overdue",
-                Some(FailureKind::Mismatch) => "job failed",
-                Some(_) => "not listening",
-            }),
         }
     }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cron::Cron;
+use super::wording::RunResult;
 use super::{FailureKind, Wall};
 use crate::base::crypto::sha256;
 use crate::base::time_zone::Zone;
@@ -23,6 +24,9 @@ const DEFAULT_CRON_GRACE: Duration = Duration::from_secs(3600);
 /// Managers therefore get results at the same rate as for a probed target, and need no special case
 /// to distinguish a missed check-in from a disconnected agent.
 pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long before a cron job's start its check-in counts, in case its host's clock is ahead.
+pub(crate) const EARLY_MAX: Duration = Duration::from_secs(60);
 
 /// The path prefix of every heartbeat URL. It is followed by the heartbeat's secret.
 pub(crate) const PATH_PREFIX: &str = "/beat/";
@@ -108,7 +112,33 @@ pub(crate) enum Timing {
     Cron(Arc<CronHeartbeat>),
 }
 
+/// A check-in with which a job reported the end of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct JobRun {
+    pub(crate) at: Wall,
+    pub(crate) has_failed: bool,
+}
+
+impl JobRun {
+    pub(crate) fn result(self) -> RunResult {
+        if self.has_failed { RunResult::Failed } else { RunResult::Succeeded }
+    }
+
+    /// Converts the time to the manager's clock, given the time of its record on both clocks.
+    pub(crate) fn on_manager_clock(self, agent_time: Wall, manager_time: Wall) -> JobRun {
+        JobRun { at: manager_time.before(agent_time.since(self.at)), ..self }
+    }
+}
+
 impl Timing {
+    /// Returns when the check-in after the one at `last` is due, not counting the grace time.
+    pub fn next_due(&self, last: Wall) -> Option<Wall> {
+        match self {
+            Timing::Period(heartbeat) => Some(last.after(heartbeat.period)),
+            Timing::Cron(cron) => cron.next_start(last.after(EARLY_MAX)),
+        }
+    }
+
     pub fn secret_hash(&self) -> Option<SecretHash> {
         match self {
             Timing::Period(heartbeat) => heartbeat.secret_hash,

@@ -32,6 +32,7 @@ pub(crate) mod sample;
 pub mod script;
 pub mod stats;
 mod target;
+pub(crate) mod wording;
 
 pub(crate) use address::TargetAddress;
 pub use certificate::{Certificate, Flaw, Tls, Trust};

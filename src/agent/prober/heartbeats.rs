@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::{Prober, lock};
-use crate::model::INTERVAL_MIN;
 use crate::model::heartbeat::{RECORD_INTERVAL, SecretHash};
+use crate::model::{INTERVAL_MIN, Name};
 use crate::probe::heartbeat::CheckIn;
 use crate::probe::schedule::Job;
 use crate::sys::clock;
@@ -18,6 +18,7 @@ impl Prober {
         let Some(receipt) = self.heartbeats.receive(hash, call) else {
             return false;
         };
+        self.record_last_run(&receipt.target, hash);
         if receipt.has_news {
             let slot = lock(&self.pool).schedule.find(&receipt.target);
             if let Some(slot) = slot {
@@ -37,12 +38,19 @@ impl Prober {
         let Some(hash) = job.target.kind.timing().and_then(|timing| timing.secret_hash()) else {
             return;
         };
+        self.record_last_run(&job.target.name, hash);
         if let Some(delay) = self.heartbeats.next_change_in(hash) {
             if delay < RECORD_INTERVAL {
                 self.poll_within(job.slot, delay);
             }
         }
         self.heartbeats.save(hash);
+    }
+
+    fn record_last_run(&self, target: &Name, hash: SecretHash) {
+        if let Some(run) = self.heartbeats.last_run(hash) {
+            self.recorder.record_run(target, run, clock::mono());
+        }
     }
 
     fn poll_within(&self, slot: usize, delay: Duration) {

@@ -359,6 +359,7 @@ pub fn format_latency(us: u64) -> String {
 /// Formats how long an incident lasted: `850ms`, `3.0s`, `45s`, `1m50s`, `8h3m12s`.
 pub(crate) fn format_incident_length(length: Duration) -> String {
     match length.as_secs() {
+        0 if length < Duration::from_millis(1) => "0s".to_string(),
         0..60 => format_latency(length.as_micros() as u64),
         seconds => format_duration(Duration::from_secs(seconds)),
     }

@@ -18,7 +18,7 @@ use super::subject::SubjectIndex;
 use super::targets::describe_partial_outage;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_duration, format_incident_length, format_latency, micros};
+use crate::base::units::{format_duration, format_incident_length, format_latency};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
@@ -217,7 +217,7 @@ fn describe_uplink_down(board: &Board, agent: AgentNo, audience: &Selection) -> 
 /// Describes an outage that was discovered only after it ended.
 fn describe_past_outage(change: &Change, zone: &Zone) -> String {
     let period = zone.local(change.was.since).through(zone.local(change.is.since));
-    let mut duration = format_latency(micros(change.lasted().unwrap_or_default()));
+    let mut duration = format_incident_length(change.lasted().unwrap_or_default());
     if change.uncounted_ms > 0 {
         duration += ", not counting gaps";
     }
@@ -254,6 +254,10 @@ fn duration_suffix(change: &Change) -> String {
         // announced one. The announced condition never really applied, so don't give a duration for
         // it.
         _ if is.since < was.since => ", and has been all along".to_string(),
+        _ if change.counted().is_zero() && change.uncounted_ms > 0 => {
+            ", with no downtime counted".to_string()
+        }
+        _ if change.counted().is_zero() => String::new(),
         (was, Condition::Slow) => format!(", after {lasted} {was}"),
         (was @ (Condition::Slow | Condition::Flapping), _) => format!(" after {lasted} {was}"),
         _ => format!(" after {lasted}"),

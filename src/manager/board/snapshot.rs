@@ -17,10 +17,12 @@ use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
-use crate::manager::evaluate::site::CurrentLine;
+use crate::manager::evaluate::site::{CurrentLine, LineState};
 use crate::manager::silences::Cause;
 use crate::model::config::BUILT_IN;
+use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
+use crate::model::wording::{SiteProblem, Status};
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
@@ -60,6 +62,10 @@ pub struct RowStatus {
     pub recent: Vec<CompactLatency>,
     /// The TLS certificate that the target last presented.
     pub certificate: Option<Certificate>,
+    /// A heartbeat's latest check-in, on the manager's clock.
+    pub(crate) last_run: Option<JobRun>,
+    /// When a heartbeat's next check-in is or was due, if that is known.
+    pub(crate) next_due: Option<Wall>,
     pub overall: OverallStatus,
 }
 
@@ -85,6 +91,8 @@ pub struct OverallStatus {
     /// Whether the state is unknown only because the target is a heartbeat check that is waiting
     /// for its first check-in.
     pub(crate) is_waiting: bool,
+    /// Whether the agents have been seeing different certificates for long enough to announce it.
+    pub(crate) has_other_certificate: bool,
 }
 
 /// The status of an agent.
@@ -176,6 +184,20 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl OverallStatus {
+    /// Returns the state as people are told it.
+    pub(crate) fn status(&self) -> Status {
+        match self.state {
+            State::Up | State::Slow if self.flapping => Status::Flapping,
+            State::Up => Status::Up,
+            State::Slow => Status::Slow,
+            State::Down => Status::Down,
+            State::Unreachable => Status::Unreachable,
+            State::Stale => Status::Stale,
+            State::Unknown if self.is_waiting => Status::Waiting,
+            State::Unknown => Status::Unknown,
+        }
+    }
+
     /// Returns whether the target needs attention: it is flapping, down for some agents, or in any
     /// state other than up. Always returns `false` for a muted target.
     pub fn needs_attention(&self) -> bool {
@@ -340,6 +362,12 @@ pub(super) fn row_status(
         loss: row.current().loss().share(),
         recent: row.recent.iter().copied().collect(),
         certificate: row.certificate.clone(),
+        last_run: row.last_run,
+        next_due: match (row.target.kind.timing(), row.last_run) {
+            (Some(timing), Some(run)) => timing.next_due(run.at),
+            (Some(Timing::Cron(cron)), None) if state != State::Down => cron.next_start(now),
+            _ => None,
+        },
         overall,
     }
 }
@@ -369,6 +397,9 @@ pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStat
         flapping: timeline.flapping(now).is_some(),
         muted: board.targets[target].muted,
         is_waiting: board.rows.is_waiting(target),
+        has_other_certificate: board.targets[target]
+            .partial_outage
+            .has_other_certificate(&board.rows, target),
         is_partly_down: state.is_responding() == Some(true) && has_down_row,
         cert_due: board.targets[target].certificate.problem().is_some(),
         partial_outage_since: board.targets[target]
@@ -382,6 +413,21 @@ pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStat
 impl AgentStatus {
     pub fn is_connected(&self) -> bool {
         self.link.as_ref().is_some_and(|link| link.connected)
+    }
+
+    /// Returns the worst problem of the agent's site, and when it began if that is known.
+    pub(crate) fn site_problem(&self) -> Option<(SiteProblem, Option<Wall>)> {
+        if self.is_lost && !self.is_connected() {
+            Some((SiteProblem::Away, self.link.as_ref().map(LinkState::last_contact)))
+        } else if self.is_lost {
+            Some((SiteProblem::NoNetwork, self.uplink_down))
+        } else if self.line.state == LineState::Degraded {
+            Some((SiteProblem::Degraded, self.line.since))
+        } else if self.line.is_backup == Some(true) {
+            Some((SiteProblem::OnBackup, None))
+        } else {
+            None
+        }
     }
 
     /// Describes the packet loss at the agent's location, or returns `None` if it is unknown or

@@ -2,8 +2,7 @@
 //! both display.
 //!
 //! A row of failures suggests a problem with the service, and a column of failures a problem with
-//! the location. An agent that is offline or has lost its network is marked as such in each of its
-//! cells.
+//! the location.
 
 use crate::base::keyword::words;
 use crate::base::text::format_list;
@@ -11,10 +10,16 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
-use crate::model::{CheckKind, FailureKind, Name, Trust, Wall};
+use crate::model::wording::{Diagnosis, Problem, Reason, Status};
+use crate::model::{Name, Trust, Wall};
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_display_locations::*;
 
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
+const NO_DATA: &str = "no data";
 
 words! {
     /// The display category of a target's state, ordered from worst to best. Each variant's string
@@ -116,7 +121,7 @@ impl<'s> LocationMatrix<'s> {
                 class: class(target),
                 since: since(target),
                 cells: probers.iter().map(|agent| cell(target, agent)).collect(),
-                fault: fault(target, agents),
+                fault: diagnose(target, agents).map(|found| found.to_string()).unwrap_or_default(),
             });
         }
         LocationMatrix { locations: columns, rows: matrix_rows }
@@ -187,7 +192,7 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
     if agent.is_lost && !agent.is_connected() {
-        return Some(Cell::with_text(StateClass::Unreachable, "away"));
+        return Some(Cell::with_text(StateClass::Unreachable, NO_DATA));
     }
     // Show "no network" if the agent has lost its internet connection and has no current result for
     // the target. An offline agent can still have current results for targets on its LAN.
@@ -200,16 +205,17 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         return Some(Cell::with_text(StateClass::Unreachable, "needs upgrade"));
     }
 
-    let reason = row.why.map(|why| failure_label_for(&target.address.kind, why, &row.text));
+    let kind = &target.address.kind;
+    let reason = row.why.map(|why| Reason::new(kind, why, &row.text).label());
     Some(match row.state {
-        State::Unknown if target.is_waiting => Cell::with_text(StateClass::Unreachable, "waiting"),
-        State::Up => match target.address.kind.result_label(None) {
-            Some(label) => Cell::with_text(StateClass::Up, label),
-            None => Cell::with_latency(StateClass::Up, row),
-        },
+        State::Unknown if target.is_waiting => {
+            Cell::with_text(StateClass::Unreachable, Status::Waiting.word())
+        }
+        State::Up if kind.has_check_in_url() => Cell::with_text(StateClass::Up, "on time"),
+        State::Up => Cell::with_latency(StateClass::Up, row),
         State::Slow => Cell::with_latency(StateClass::Slow, row),
-        State::Down => Cell::with_text(StateClass::Down, reason.unwrap_or("recovering")),
-        _ => Cell::with_text(StateClass::Unreachable, reason.unwrap_or("no data")),
+        State::Down => Cell::with_text(StateClass::Down, reason.as_deref().unwrap_or("recovering")),
+        _ => Cell::with_text(StateClass::Unreachable, reason.as_deref().unwrap_or(NO_DATA)),
     })
 }
 
@@ -220,85 +226,75 @@ fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     down.filter_map(|row| row.since).min().or(target.since)
 }
 
-/// Returns a short label for a failure of a target of this kind.
-pub(crate) fn failure_label_for<'a>(kind: &CheckKind, why: FailureKind, text: &'a str) -> &'a str {
-    kind.result_label(Some(why)).unwrap_or_else(|| short_reason(why, text))
-}
-
-/// Returns a short label for a failure: the HTTP status code if `text` reports one, and the failure
-/// kind otherwise. Nothing else is taken from `text`, so the label is safe to show on a public
-/// page.
-fn short_reason(why: FailureKind, text: &str) -> &str {
-    // Strip the prefix that older agents put before the HTTP status, as in
-    // `HOST:PORT returned 502 Bad Gateway`.
-    let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
-    let first_word = after_address.unwrap_or(text).split([' ', ',']).next().unwrap_or_default();
-    let is_status = first_word.len() == 3 && first_word.bytes().all(|byte| byte.is_ascii_digit());
-    if why == FailureKind::Mismatch && is_status { first_word } else { failure_label(why) }
-}
-
-/// Returns a short label for a failure kind.
-pub fn failure_label(why: FailureKind) -> &'static str {
-    match why {
-        FailureKind::Refused => "refused",
-        FailureKind::Timeout => "no answer",
-        FailureKind::Unreachable => "no route",
-        FailureKind::Reset | FailureKind::Closed => "hung up",
-        FailureKind::Dns => "DNS error",
-        FailureKind::Mismatch => "wrong answer",
-        FailureKind::Local => "can't probe",
-        FailureKind::Unsupported => "unsupported",
-    }
-}
-
 /// Removes the `connect to 10.0.0.7:443: ` prefix from an error message, if present.
 pub fn strip_connect_prefix(text: &str) -> String {
     let Some((before, rest)) = text.split_once("connect to ") else { return text.to_string() };
     rest.split_once(": ").map_or(text.to_string(), |(_, cause)| format!("{before}{cause}"))
 }
 
-/// Returns the notes for a target: the likely source of a problem, the error and any certificate
-/// warnings.
+/// Returns all that there is to say about a target that is shown on its own.
 pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall, zone: &Zone) -> String {
-    let fault = fault(target, agents);
-    let mut notes = Vec::new();
-    if let Some(cause) = target.muted {
-        notes.push(cause.to_string());
+    let mut notes = Vec::from_iter(reason(target));
+    notes.extend(remarks(target, agents, now, zone));
+    notes.extend(describe_missing_agents(target, agents));
+    notes.extend(target.muted.map(|cause| cause.to_string()));
+    notes.join(", ")
+}
+
+/// Returns the error with which a target fails, overall or from some locations.
+pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
+    let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
+    let text = down.max_by_key(|row| row.at).map_or(target.text, |row| &row.text);
+    if text.is_empty() { None } else { Some(strip_connect_prefix(text)) }
+}
+
+/// Returns what else is unusual about the target itself: where its problem lies, what limits its
+/// check, and warnings about its certificate.
+pub(crate) fn remarks(
+    target: &TargetStatus<'_>,
+    agents: &[AgentStatus],
+    now: Wall,
+    zone: &Zone,
+) -> Vec<String> {
+    let mut remarks = Vec::from_iter(diagnose(target, agents).map(|found| found.to_string()));
+    if let Some(caveat) = caveat(target, agents) {
+        remarks.push(caveat);
+    } else if target.muted.is_none()
+        && target.rows.iter().all(|row| row.at.is_none())
+        && describe_missing_agents(target, agents).is_none()
+    {
+        let within = target.rows.iter().map(|row| row.first_within).min();
+        remarks.extend(within.map(|wait| format!("first result within {}", format_duration(wait))));
     }
-    notes.push(fault.clone());
-    notes.push(strip_connect_prefix(target.text));
 
-    let caveat = caveat(target, agents);
-    let has_caveat = caveat.is_some();
-    notes.extend(caveat);
-
-    if fault.is_empty() {
-        let is_new = !has_caveat && target.rows.iter().all(|row| row.at.is_none());
-        if is_new {
-            if let Some(within) = target.rows.iter().map(|row| row.first_within).min() {
-                notes.push(format!("first result within {}", format_duration(within)));
-            }
-        }
-        if target.partial_outage_since.is_some() {
-            notes.push("certificate differs between locations".to_string());
-        }
+    if target.has_other_certificate {
+        remarks.push(Problem::CertificateDiffers.describe().to_string());
     }
-
     if let Some(certificate) = target.certificate {
         if target.cert_due {
-            notes.push(format!("certificate {}", describe(certificate, now, zone)));
+            remarks.push(format!("certificate {}", describe(certificate, now, zone)));
         }
         if let Some(trust) = certificate.trust {
             // Mention an untrusted certificate only if there is no error, because an error would
             // already report it.
             if target.text.is_empty() && trust != Trust::Trusted && !trust.is_inconclusive() {
-                notes.push(format!("certificate {}", trust.description()));
+                remarks.push(format!("certificate {}", trust.description()));
             }
         }
     }
+    remarks
+}
 
-    notes.retain(|note| !note.is_empty());
-    notes.join(", ")
+/// If a target has no current results, describes those of its agents that can't provide any.
+pub(crate) fn describe_missing_agents(
+    target: &TargetStatus<'_>,
+    agents: &[AgentStatus],
+) -> Option<String> {
+    if !matches!(target.state, State::Stale | State::Unknown) {
+        return None;
+    }
+    let probes = |agent: &&AgentStatus| target.rows.iter().any(|row| row.agent == agent.name);
+    describe_unavailable_agents(agents.iter().filter(probes))
 }
 
 /// Describes the first agent that can't check `target` as configured, because it is too old, has
@@ -321,34 +317,39 @@ pub fn describe_unavailable_agents<'a>(
     agents: impl Iterator<Item = &'a AgentStatus>,
 ) -> Option<String> {
     let lost: Vec<&AgentStatus> = agents.filter(|agent| agent.is_lost).collect();
+    if let [only] = lost[..] {
+        return only.site_problem().map(|(problem, _)| problem.sentence(only.name.as_str()));
+    }
     let names: Vec<&str> = lost.iter().map(|agent| agent.name.as_str()).collect();
-    let state = match lost[..] {
-        [] => return None,
-        [one] if one.is_connected() => "has lost its network",
-        [_] => "is away",
-        _ => "are not reporting",
-    };
-    Some(format!("{} {state}", format_list(&names, NAMED_MAX)))
+    (!names.is_empty()).then(|| format!("{} are not reporting", format_list(&names, NAMED_MAX)))
 }
 
-/// Infers the likely source of a target's problem from the set of agents that observe it.
-fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
-    if target.state == State::Unreachable {
-        return "a dependency is down".to_string();
-    }
-    if target.flapping {
-        return "intermittent".to_string();
+/// Compares a target's states at its locations. Returns `None` if that adds nothing to its state, as
+/// with a single location.
+fn diagnose<'s>(target: &TargetStatus<'s>, agents: &[AgentStatus]) -> Option<Diagnosis<'s>> {
+    match target.status() {
+        Status::Unreachable => return Some(Diagnosis::DependencyDown),
+        Status::Down if target.flapping => return Some(Diagnosis::Intermittent),
+        Status::Flapping => return None,
+        _ => {}
     }
 
-    let bad_state = if target.state == State::Slow { State::Slow } else { State::Down };
+    let (bad_state, status) = if target.state == State::Slow && !target.is_partly_down {
+        (State::Slow, Status::Slow)
+    } else {
+        (State::Down, Status::Down)
+    };
     let mut failing = Vec::new();
     let mut healthy = Vec::new();
-    for row in &target.rows {
+    for &row in &target.rows {
         if row.state == bad_state {
             failing.push(row.agent.as_str());
         } else if row.state.is_responding() == Some(true) {
             healthy.push(row.agent.as_str());
         }
+    }
+    if failing.is_empty() || target.rows.len() == 1 {
+        return None;
     }
 
     let is_weaker = |name: &&str| {
@@ -356,23 +357,17 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
         let limitations = agent.and_then(|agent| agent.link.as_ref()?.limitations.as_ref());
         limitations.is_some_and(|limitations| limitations.weakens(target.name))
     };
-    match (failing.len(), healthy.len()) {
-        (0, 0) => {
-            describe_unavailable_agents(agents.iter().filter(|agent| cell(target, agent).is_some()))
-                .unwrap_or_default()
-        }
-        (0, _) => String::new(),
-        (1, 0) if agents.len() == 1 || target.address.kind.has_check_in_url() => String::new(),
-        (1, 0) => format!("seen only from {}", failing[0]),
-        (_, 0) => "the service itself".to_string(),
-        _ if healthy.iter().all(is_weaker) && !failing.iter().any(is_weaker) => {
-            "only a weaker check passes".to_string()
-        }
-        _ if failing.len() > healthy.len() => {
-            format!("fine from {} only", format_list(&healthy, NAMED_MAX))
-        }
-        _ => format!("the path from {}", format_list(&failing, NAMED_MAX)),
-    }
+    Some(if failing.len() == target.rows.len() {
+        Diagnosis::Everywhere(status)
+    } else if healthy.is_empty() {
+        Diagnosis::From(status, failing)
+    } else if healthy.iter().all(is_weaker) && !failing.iter().any(is_weaker) {
+        Diagnosis::WeakerCheckPasses
+    } else if status == Status::Down && failing.len() > healthy.len() {
+        Diagnosis::UpOnlyFrom(healthy)
+    } else {
+        Diagnosis::From(status, failing)
+    })
 }
 
 #[cfg(test)]
@@ -385,6 +380,7 @@ mod tests {
     use crate::manager::silences::Muted;
     use crate::model::config::Capabilities;
     use crate::model::record::{Body, Record};
+    use crate::model::{CheckKind, FailureKind};
     use crate::model::{Epoch, Failure, MonitoredTarget, Phases, ProbeSettings, Sample, Target};
 
     const NOW: Wall = Wall(1_795_550_462_000);
@@ -465,22 +461,9 @@ mod tests {
     }
 
     #[test]
-    fn an_http_status_is_the_label_of_its_failure() {
-        for (text, expected) in [
-            ("502 Bad Gateway after a redirect to /app/", "502"),
-            ("599, expected 200", "599"),
-            ("shop:443 returned 404 Not Found", "404"),
-            ("192.0.2.7:25: got \"554 no\", which is rejected", "wrong answer"),
-            ("json: code is 500, expected 0", "wrong answer"),
-        ] {
-            assert_eq!(short_reason(FailureKind::Mismatch, text), expected);
-        }
-    }
-
-    #[test]
     fn the_network_is_not_blamed_if_only_an_older_agent_succeeds() {
         assert_eq!(seen("a old", &["x+"])[1], "t00: refused, 7ms: only a weaker check passes");
-        assert_eq!(seen("a b old", &["x++"])[1], "t00: refused, 7ms, 7ms: the path from a");
+        assert_eq!(seen("a b old", &["x++"])[1], "t00: refused, 7ms, 7ms: down from a");
     }
 
     #[test]
@@ -491,22 +474,22 @@ mod tests {
             (
                 "a b c",
                 &["+++", "xxx"],
-                &["a b c", "t01: refused, refused, refused: the service itself"],
+                &["a b c", "t01: refused, refused, refused: down everywhere"],
             ),
-            ("a b c", &["+++", "xx+"], &["a b c", "t01: refused, refused, 7ms: fine from c only"]),
+            ("a b c", &["+++", "xx+"], &["a b c", "t01: refused, refused, 7ms: up only from c"]),
             (
                 "a b c",
                 &["+x+", "+x+", "+++"],
                 &[
                     "a b c",
-                    "t00: 7ms, refused, 7ms: the path from b",
-                    "t01: 7ms, refused, 7ms: the path from b",
+                    "t00: 7ms, refused, 7ms: down from b",
+                    "t01: 7ms, refused, 7ms: down from b",
                 ],
             ),
             ("a", &["x", "+"], &["a", "t00: refused: "]),
             // A place that is away is nobody's outage, but is told.
             ("a b-", &["++", "++"], &[][..]),
-            ("a b-", &["xx", "++"], &["a b-", "t00: refused, away: the service itself"]),
+            ("a b-", &["xx", "++"], &["a b-", "t00: refused, no data: down everywhere"]),
         ] {
             assert_eq!(seen(places, targets), expected, "{places}: {targets:?}");
         }
@@ -515,17 +498,14 @@ mod tests {
     #[test]
     fn places_that_see_the_same_share_a_column() {
         let paths = ["++x+++"];
-        let expected = ["a b c 3 others", "t00: 7ms, 7ms, refused, 7ms: the path from c"];
+        let expected = ["a b c 3 others", "t00: 7ms, 7ms, refused, 7ms: down from c"];
         assert_eq!(seen("a b c d e f", &paths), expected);
         // Each site has a place and a service of its own.
         let sites = ["x.....", ".x....", "..+...", "...+..", "....+.", ".....+"];
-        assert_eq!(
-            seen("a b c d e f", &sites),
-            ["a b", "t00: refused, .: seen only from a", "t01: ., refused: seen only from b"]
-        );
+        assert_eq!(seen("a b c d e f", &sites), ["a b", "t00: refused, .: ", "t01: ., refused: "]);
         let sites = ["x.....", ".x....", "..x...", "...x..", "....x.", "....+."];
         let shown = seen("a b c d e f", &sites);
-        assert_eq!(shown[..2], ["5 agents", "t00: refused: seen only from a"], "{shown:?}");
+        assert_eq!(shown[..2], ["5 agents", "t00: refused: "], "{shown:?}");
         assert_eq!(shown.len(), 6);
     }
 }

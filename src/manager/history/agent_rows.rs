@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use super::line_stats::LineStats;
+use super::runs::RUNS_MAX;
 use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::record_router::{RecordRouter, without_excuse};
@@ -14,6 +15,7 @@ use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::model::config::{CatalogueTarget, Matcher, Selection};
+use crate::model::heartbeat::JobRun;
 use crate::model::line::LineEvidence;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
@@ -66,6 +68,8 @@ pub struct AgentReplay<C> {
     /// Whether a record may have changed the outages of the LAN or the line.
     pub(super) has_new_faults: bool,
     pub(super) line: LineStats,
+    /// The latest check-ins of each heartbeat, oldest first, each after its time on the agent's clock.
+    pub(super) check_ins: ByName<Vec<(Wall, JobRun)>>,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
@@ -81,6 +85,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             site: SiteRecords::default(),
             has_new_faults: false,
             line: LineStats::default(),
+            check_ins: ByName::default(),
         }
     }
 
@@ -108,6 +113,15 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         self.has_new_faults |= matches!(record.body, Body::Path { .. } | Body::Clock { .. });
         if let Body::Line { evidence, .. } = &record.body {
             self.apply_line_evidence(scope, evidence, recorded_at, now);
+        }
+        if let Body::CheckIn { target, run, .. } = &record.body {
+            if let Some(target) = self.matcher.target(target, recorded_at) {
+                let known = self.check_ins.entry(target.label.clone()).or_default();
+                if known.last().is_none_or(|(agent_time, _)| *agent_time != run.at) {
+                    known.drain(..(known.len() + 1).saturating_sub(RUNS_MAX));
+                    known.push((run.at, run.on_manager_clock(record.at, recorded_at)));
+                }
+            }
         }
         let matcher = &self.matcher;
         let has_restarted = self.records.route(

@@ -31,6 +31,7 @@ use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
 use crate::manager::store::tail::RunId;
 use crate::model::config::{AgentNames, CatalogueTarget, Fleet, Matcher, Selection};
+use crate::model::heartbeat::JobRun;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
@@ -419,6 +420,17 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
         let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
         replays.filter_map(|agent_replay| agent_replay.rows.get(target).map(|row| &**row))
+    }
+
+    /// Returns the latest check-ins of a heartbeat, oldest first.
+    pub(crate) fn check_ins(&self, target: &Name, selection: &Selection) -> Vec<JobRun> {
+        let selected = self.selected_spans(target, selection);
+        let replays = self.agents_of(target).flat_map(|agent| self.replays_of(agent));
+        let known = replays.filter_map(|replay| replay.check_ins.get(target)).flatten();
+        let mut runs: Vec<JobRun> = known.map(|(_, run)| *run).collect();
+        runs.retain(|run| selected.contains(run.at));
+        runs.sort_by_key(|run| run.at);
+        runs
     }
 
     fn row_no(&self, target: &Name, agent: &Name) -> Option<RowNo> {

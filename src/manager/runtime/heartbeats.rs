@@ -133,7 +133,7 @@ fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
     match receiver {
         Receiver::Manager(Some(address)) if address.ip().is_loopback() => format!(
             "{name}: end the job with curl -fsS http://{address}{PATH_PREFIX}{secret}/$?\n\
-             for a job on another host, restart the manager with --http 0.0.0.0:{} --http-public",
+             for a job on another host, restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
             address.port()
         ),
         Receiver::Manager(Some(address)) | Receiver::Agent(_, Some(address)) => {

@@ -16,7 +16,7 @@ use crate::base::html::{Html, element, html};
 use crate::base::text::truncate;
 use crate::base::units::format_duration;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
-use crate::manager::display::locations::{StateClass, class, failure_label_for};
+use crate::manager::display::locations::{StateClass, class, strip_connect_prefix};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::window::Outage;
 
@@ -226,7 +226,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
         notes.push("still down".to_string());
     }
     if let Some(cause) = &outage.cause {
-        notes.push(failure_label_for(&status.address.kind, cause.why, &cause.text).to_string());
+        notes.push(truncate(&strip_connect_prefix(&cause.text), TEXT_LEN_MAX).to_string());
     }
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 

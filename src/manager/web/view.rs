@@ -444,7 +444,13 @@ impl Selected {
 
 /// Removes what an overall status says about certificates and individual locations.
 fn without_locations(overall: OverallStatus) -> OverallStatus {
-    OverallStatus { cert_due: false, is_partly_down: false, partial_outage_since: None, ..overall }
+    OverallStatus {
+        cert_due: false,
+        has_other_certificate: false,
+        is_partly_down: false,
+        partial_outage_since: None,
+        ..overall
+    }
 }
 
 /// Returns the measurements in `row`, without anything that identifies a host or an agent. Every
@@ -470,6 +476,8 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         loss: row.loss,
         recent: row.recent,
         certificate: None,
+        last_run: row.last_run,
+        next_due: row.next_due,
         overall: row.overall,
     }
 }

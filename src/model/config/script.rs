@@ -258,7 +258,7 @@ impl FleetScript {
 }
 
 /// Replaces the values in the query of `path`, except those that refer to the environment.
-fn hide_query_values(path: &str) -> String {
+pub(super) fn hide_query_values(path: &str) -> String {
     let Some((path, query)) = path.split_once('?') else { return path.to_string() };
     let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
         Some((_, value)) if value.starts_with("${env:") && value.ends_with('}') => parameter.into(),

@@ -20,6 +20,7 @@ use crate::base::crc32::crc32;
 use crate::base::json::{self, Member, Value, at_most, read_member};
 use crate::base::keyword::words;
 use crate::base::units::HostPort;
+use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineEvidence, LineQuality, Trace};
 use crate::model::{
     Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, PathState, Phases, Sample,
@@ -68,6 +69,9 @@ pub enum Body {
     /// caveat applies until the target's next `Note` or `Began` record, and a note with empty text
     /// clears it. Like `Path`, this variant is serialized as a `clock` event.
     Note { boot: String, up_ms: u64, target: Name, text: String },
+    /// A heartbeat's latest check-in, which is repeated like a `Note`. It is serialized as an empty
+    /// `Note` with more keys.
+    CheckIn { boot: String, up_ms: u64, target: Name, run: JobRun },
     /// The agent began probing a target.
     Began {
         target: Name,
@@ -170,6 +174,7 @@ impl Record {
             Body::Began { target, .. }
             | Body::Ended { target, .. }
             | Body::Skip { target, .. }
+            | Body::CheckIn { target, .. }
             | Body::Note { target, .. } => is_selected(target),
             Body::Summary { of: summaries, .. } => {
                 summaries.retain(|summary| is_selected(&summary.target));
@@ -271,6 +276,14 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
             .u64("up_ms", *up_ms)
             .field("target", target)
             .str("note", text),
+        Body::CheckIn { boot, up_ms, target, run } => o
+            .str("event", "clock")
+            .str("boot", boot)
+            .u64("up_ms", *up_ms)
+            .field("target", target)
+            .str("note", "")
+            .u64("check_in", run.at.0)
+            .field("failed", &run.has_failed.then_some(true)),
         Body::Began { target, address, interval, resumed } => o
             .str("event", "began")
             .field("target", target)
@@ -473,6 +486,12 @@ fn parse_event(value: &Value<'_>) -> Result<Body, String> {
                     Some(evidence) => Body::Line { boot, up_ms, path, evidence },
                     None => Body::Path { boot, up_ms, path },
                 },
+                None if value.get("check_in").is_some() => {
+                    let at = Wall(number("check_in", Wall::LAST.0)?);
+                    let has_failed = value.field::<Option<bool>>("failed")?.unwrap_or_default();
+                    let run = JobRun { at, has_failed };
+                    Body::CheckIn { boot, up_ms, target: value.field("target")?, run }
+                }
                 None if value.get("note").is_some() => {
                     Body::Note { boot, up_ms, target: value.field("target")?, text: text("note")? }
                 }

@@ -1,6 +1,7 @@
 //! Tests record round trips, corrupt and invalid lines, and limits.
 
 use super::*;
+use crate::model::heartbeat::JobRun;
 use crate::model::{Certificate, FailureKind, Flaw, Trust};
 use crate::model::{PathEvidence, PathFault};
 
@@ -74,6 +75,12 @@ fn every_body() -> Vec<Body> {
         Body::Result(failed),
         Body::Start { version: "0.1.0".into() },
         Body::Clock { boot: "b-1".into(), up_ms: 7 },
+        Body::CheckIn {
+            boot: "b-1".into(),
+            up_ms: 7,
+            target: "backup".parse().unwrap(),
+            run: JobRun { at: Wall(5), has_failed: true },
+        },
         Body::Note {
             boot: "b-1".into(),
             up_ms: 7,

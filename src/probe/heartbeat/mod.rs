@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use super::{ProbeRequest, start_sample};
 use crate::base::error::Result;
-use crate::model::heartbeat::SecretHash;
+use crate::model::heartbeat::{JobRun, SecretHash};
 use crate::model::{Failure, FailureKind, Mono, Name, QuickHash, Sample, Target};
 use crate::sys::clock;
 use crate::sys::files::{self, StateFile};
@@ -127,6 +127,11 @@ impl Inbox {
         let entry = table.entries.get_mut(&hash)?;
         entry.tracker.receive(check_in, now);
         Some(Receipt { target: entry.target.clone(), has_news: entry.tracker.has_news() })
+    }
+
+    /// Returns the latest check-in of a heartbeat, if it is known.
+    pub fn last_run(&self, hash: SecretHash) -> Option<JobRun> {
+        lock(&self.table).entries.get(&hash)?.tracker.last_run()
     }
 
     /// Returns the time until a heartbeat should next be polled, or `None` if only a check-in can

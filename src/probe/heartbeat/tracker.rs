@@ -24,7 +24,9 @@ use std::time::Duration;
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::units::format_duration;
-use crate::model::heartbeat::{CronHeartbeat, Heartbeat, RECORD_INTERVAL, Timing, WAITING};
+use crate::model::heartbeat::{
+    CronHeartbeat, EARLY_MAX, Heartbeat, JobRun, RECORD_INTERVAL, Timing, WAITING,
+};
 use crate::model::{Failure, FailureKind, Mono, Wall};
 
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
@@ -34,8 +36,6 @@ const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5
 /// saved timestamp of when it began waiting for the job's next check-in.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
-/// How long before a cron job's start its check-in counts, in case its host's clock is ahead.
-const EARLY_MAX: Duration = Duration::from_secs(60);
 /// How often the tracker saves that it is listening, while a cron job's check-in is due.
 const LISTENING_SAVED_EVERY: Duration = Duration::from_secs(30);
 /// How old that record may be after a restart. This allows for a restart of about a minute.
@@ -153,6 +153,16 @@ impl Tracker {
 
     pub fn saved_state(&self) -> SavedState {
         self.state
+    }
+
+    /// Returns the check-in that began the current wait, if one did.
+    pub fn last_run(&self) -> Option<JobRun> {
+        let has_failed = match self.state.origin {
+            Origin::Success => false,
+            Origin::Failure => true,
+            Origin::Created | Origin::Unobserved => return None,
+        };
+        Some(JobRun { at: self.state.since, has_failed })
     }
 
     /// Applies a new period, schedule or grace time. The next poll uses the new settings to decide

@@ -10,7 +10,7 @@ use crate::base::json::document;
 use crate::base::text;
 use crate::base::text::table::table;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_latency, micros, pluralize};
+use crate::base::units::{format_incident_length, pluralize};
 use crate::model::millis;
 
 /// Maximum number of entries in each list of the text output. Longer lists are cut to the latest
@@ -112,7 +112,7 @@ impl Rehearsal {
         let _ =
             writeln!(out, "\n{receiver} would not have been notified of {count} (longest first):");
         for outage in missed.iter().take(LINES_MAX) {
-            let duration = format_latency(micros(self.outage_duration(outage)));
+            let duration = format_incident_length(self.outage_duration(outage));
             let time = zone.local(outage.span.from).date_and_minute();
             let _ = writeln!(out, "{time}  {}  {duration}", outage.target);
         }

@@ -16,7 +16,7 @@ use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
-use crate::model::heartbeat;
+use crate::model::heartbeat::{self, JobRun};
 use crate::model::maintenance::Span;
 use crate::model::stats::CompactLatency;
 use crate::model::{
@@ -86,6 +86,8 @@ pub struct LiveRow {
     /// A caveat that the agent reported about this target's successful results, such as a redirect
     /// that was not followed. The text is untrusted.
     pub note: Option<Box<str>>,
+    /// A heartbeat's latest check-in. Older agents don't report it.
+    pub last_run: Option<JobRun>,
     /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,
     /// When a probe last succeeded.

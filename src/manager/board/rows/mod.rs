@@ -131,6 +131,13 @@ impl Rows {
                 self.rows[row].note = (!text.is_empty()).then(|| text.as_str().into());
             }
         }
+        if let Body::CheckIn { target, run, .. } = &record.body {
+            let at = manager_time(record.at);
+            let matched = matcher.target(target, at);
+            if let Some(row) = matched.and_then(|matched| layout.row(agent, &matched.label)) {
+                self.rows[row].last_run = Some(run.on_manager_clock(record.at, at));
+            }
+        }
         if has_restarted {
             let restarted_at = manager_time(record.at).min(now);
             self.update_agent(agent, |row| row.timeline.mark_stale_if_overdue(restarted_at));

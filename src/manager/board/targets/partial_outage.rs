@@ -87,6 +87,11 @@ impl PartialOutage {
             || !rows_with_other_certificate(rows, target).is_empty();
         is_confirmed.then_some(timed)
     }
+
+    /// Returns whether the announced partial outage includes agents that see different certificates.
+    pub fn has_other_certificate(&self, rows: &Rows, target: TargetNo) -> bool {
+        self.announced.problem().is_some() && !rows_with_other_certificate(rows, target).is_empty()
+    }
 }
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`

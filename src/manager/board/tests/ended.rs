@@ -71,7 +71,7 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
         &Selection::default(),
         at(40_000),
     );
-    assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h)");
+    assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h6m30s)");
     assert_eq!(play.ended(400).len(), 1);
     // A restart or a new fleet file does not note it again.
     play.show(401);

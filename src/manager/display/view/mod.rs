@@ -93,7 +93,7 @@ fn draw(
     } else if snapshot.total == 0 {
         lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
     } else {
-        lines.extend(table::lines(&snapshot, shown, size.columns));
+        lines.extend(table::lines(&snapshot, shown, size.columns, table::Overflow::Cut));
     }
     // Pad the table to a fixed height: the header, a blank line, the column titles and the rows.
     lines.resize(3 + rows, StyledLine::default());
@@ -181,7 +181,7 @@ fn overflow_label(target: &TargetStatus<'_>) -> String {
     } else if target.is_partly_down {
         format!("{} partly up", target.name)
     } else {
-        format!("{} {}", target.name, target.state)
+        format!("{} {}", target.name, target.status().word())
     }
 }
 

@@ -1,10 +1,14 @@
 //! The terminal table of targets, with one line per target and one column per location.
 
+use std::collections::HashSet;
+
 use super::{DIM, PLAIN, RED, Style, StyledLine, YELLOW};
 use crate::base::text;
 use crate::base::units::{format_age, format_latency};
 use crate::manager::board::{Snapshot, TargetStatus};
-use crate::manager::display::locations::{Cell, LocationMatrix, StateClass, class, notes};
+use crate::manager::display::locations::{
+    Cell, LocationMatrix, StateClass, class, describe_missing_agents, reason, remarks,
+};
 use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
 
@@ -14,6 +18,8 @@ const GAP: usize = 2;
 const LOCATION_WIDTH: usize = 9;
 /// Minimum width reserved for the notes at the end of a line.
 const NOTES_RESERVED: usize = 12;
+/// Maximum width that a reason takes from the location columns.
+const REASON_RESERVED_MAX: usize = 40;
 /// The targets' notes are shown only if more than this many terminal columns are left for them.
 const NOTE_MIN: usize = 3;
 /// The address, latency and agent columns are shown only if the terminal is at least this many
@@ -22,21 +28,29 @@ const WIDE: usize = 100;
 /// Minimum terminal width for the statistics columns.
 const STATISTICS_MIN: usize = 140;
 
-/// Builds the table's header line and one line per target. Each agent location gets its own column,
-/// as far as the terminal's width allows.
+/// What to do with notes that don't fit on a target's line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Overflow {
+    /// Leave them to be truncated, so that each target takes one line.
+    Cut,
+    Wrap,
+}
+
+/// Builds the table's header line and the lines of the targets. Each agent location gets its own
+/// column, as far as the terminal's width allows.
 pub(super) fn lines(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
     columns: usize,
+    overflow: Overflow,
 ) -> Vec<StyledLine> {
     let mut lines = vec![StyledLine::new(); targets.len() + 1];
     add_status_columns(&mut lines, targets, columns, snapshot.now);
     if columns >= STATISTICS_MIN {
         add_statistics_columns(&mut lines, targets);
     }
-    add_location_columns(&mut lines, snapshot, targets, columns);
-    add_notes(&mut lines, snapshot, targets, columns);
-    lines
+    let matrix = add_location_columns(&mut lines, snapshot, targets, columns);
+    with_notes(lines, notes(snapshot, targets, &matrix), columns, overflow)
 }
 
 /// Appends each target's name and state and, on a wide terminal, its address and latency.
@@ -94,17 +108,21 @@ fn add_statistics_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>]
     });
 }
 
-/// Appends as many location columns as fit, and at least one.
-fn add_location_columns(
+/// Appends as many location columns as fit beside the reasons of failures, and at least one.
+fn add_location_columns<'s>(
     lines: &mut [StyledLine],
     snapshot: &Snapshot,
-    targets: &[TargetStatus<'_>],
+    targets: &[TargetStatus<'s>],
     columns: usize,
-) {
+) -> LocationMatrix<'s> {
+    let longest_reason = targets.iter().filter_map(reason).map(|text| text::width(&text)).max();
+    // One more character is for the ellipsis that replaces further notes.
+    let reserved =
+        longest_reason.map_or(0, |width| width + 1).clamp(NOTES_RESERVED, REASON_RESERVED_MAX);
     // Each column is counted with a trailing `GAP` below, but the last column doesn't need one. Add
     // one `GAP` to the available width to compensate.
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
-    let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
+    let fit_with_notes = available.saturating_sub(reserved + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);
     // Show two location columns if they fit, even if that leaves no room for the notes. Two are
     // enough to show the most unusual location in one column and all other locations in the other.
@@ -115,30 +133,73 @@ fn add_location_columns(
         let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
         add_column(lines, &location.name, cells.collect());
     }
+    matrix
 }
 
-/// Appends each target's notes, such as its error and certificate warnings, to its line if there is
-/// space.
-fn add_notes(
-    lines: &mut [StyledLine],
+/// Returns each target's notes, the reason first. They repeat neither a cell of the same line, nor
+/// what an earlier line says about an agent.
+fn notes(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
+    matrix: &LocationMatrix<'_>,
+) -> Vec<String> {
+    let mut said = HashSet::new();
+    let mut all = Vec::new();
+    for (target, row) in targets.iter().zip(&matrix.rows) {
+        let mut notes = Vec::from_iter(reason(target));
+        notes.retain(|reason| row.cells.iter().flatten().all(|cell| cell.text != *reason));
+        notes.extend(remarks(target, &snapshot.agents, snapshot.now, &snapshot.zone));
+        let missing = describe_missing_agents(target, &snapshot.agents);
+        notes.extend(missing.filter(|missing| said.insert(missing.clone())));
+        notes.extend(target.muted.map(|cause| cause.to_string()));
+        all.push(text::escape(&notes.join(", ")).into_owned());
+    }
+    all
+}
+
+/// Appends each target's notes to its line as far as there is space.
+fn with_notes(
+    mut lines: Vec<StyledLine>,
+    notes: Vec<String>,
     columns: usize,
-) {
+    overflow: Overflow,
+) -> Vec<StyledLine> {
     let available = columns.saturating_sub(width(&lines[0]));
     if available >= NOTES_RESERVED {
         lines[0].push(("WHY".to_string(), PLAIN));
-    }
-    if available > NOTE_MIN {
-        for (line, target) in lines[1..].iter_mut().zip(targets) {
-            line.push((notes(target, &snapshot.agents, snapshot.now, &snapshot.zone), PLAIN));
-        }
     }
     if available == 0 {
         for (last, _) in lines.iter_mut().filter_map(|line| line.last_mut()) {
             last.truncate(last.trim_end().len());
         }
     }
+
+    let mut out = vec![lines.remove(0)];
+    for (mut line, note) in lines.into_iter().zip(&notes) {
+        let (first, mut rest) = match overflow {
+            Overflow::Cut => (note.as_str(), ""),
+            Overflow::Wrap if available < NOTES_RESERVED => ("", note.as_str()),
+            Overflow::Wrap => split_line(note, available),
+        };
+        if available > NOTE_MIN {
+            line.push((first.to_string(), PLAIN));
+        }
+        out.push(line);
+        while !rest.is_empty() {
+            let (part, later) = split_line(rest, columns.saturating_sub(GAP).max(1));
+            out.push(vec![(format!("{:GAP$}{part}", ""), PLAIN)]);
+            rest = later;
+        }
+    }
+    out
+}
+
+/// Splits `text` after at most `columns` characters, at a space if there is one.
+fn split_line(text: &str, columns: usize) -> (&str, &str) {
+    let Some((limit, next)) = text.char_indices().nth(columns) else { return (text, "") };
+    let space = if next == ' ' { Some(limit) } else { text[..limit].rfind(' ') };
+    let (first, rest) = text.split_at(space.unwrap_or(limit));
+    (first, rest.trim_start())
 }
 
 /// Appends a column with a cell per target, in the colour of the target's state.
@@ -192,12 +253,8 @@ fn shortened(name: &str, max_len: usize) -> String {
 
 /// Returns the name of the state, in parentheses if the target is muted.
 fn state_label(target: &TargetStatus<'_>) -> String {
-    match target.state {
-        state if target.muted.is_some() => format!("({state})"),
-        _ if target.is_waiting => "waiting".to_string(),
-        _ if target.flapping => "flapping".to_string(),
-        state => state.to_string(),
-    }
+    let word = target.status().word();
+    if target.muted.is_some() { format!("({word})") } else { word.to_string() }
 }
 
 fn style(class: StateClass) -> Style {

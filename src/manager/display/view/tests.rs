@@ -526,7 +526,7 @@ fn a_place_that_sees_nothing_says_so() {
     let frame = seen(&draw(&board, NOW, None, LARGE, 0, Colour::Off));
     let lines: Vec<&str> = frame.lines().collect();
     assert!(lines[2].contains("  boat       local "), "{frame}");
-    assert!(lines[3].contains("  away       1.2ms "), "{frame}");
+    assert!(lines[3].contains("  no data    1.2ms "), "{frame}");
     let [local, boat] = ["\nlocal 9 to fetch", "\nboat away"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
 }

@@ -25,6 +25,7 @@ use crate::model::{DownWhen, Name, ProbeSettings, SettingsInterner, Target, Want
 mod agents;
 mod assignment;
 mod catalogue;
+mod check_summary;
 mod credentials;
 mod diff;
 mod groups;

@@ -217,9 +217,9 @@ impl Matcher {
 
         match &record.body {
             Body::Result(sample) => self.ensure_slot(&sample.target, at, recall),
-            Body::Skip { target, .. } | Body::Note { target, .. } => {
-                self.ensure_slot(target, at, recall)
-            }
+            Body::Skip { target, .. }
+            | Body::Note { target, .. }
+            | Body::CheckIn { target, .. } => self.ensure_slot(target, at, recall),
             Body::Line {
                 evidence: LineEvidence::Trace(Trace { target: Some(target), .. }),
                 ..

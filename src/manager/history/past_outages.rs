@@ -1,0 +1,37 @@
+//! Looks up why a target was down, without building a whole report.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::report::ProbeCounts;
+use super::scope::Scope;
+use super::window::HistoryWindow;
+use crate::base::error::Result;
+use crate::model::config::Fleet;
+use crate::model::maintenance::Span;
+use crate::model::{Failure, Name, Wall};
+
+/// Returns the failure that began the `outage` of `target`, or `None` if its records are gone or
+/// not yet written. Only the records around the start of the outage are read.
+pub(crate) fn cause(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    target: &Name,
+    outage: Span,
+    now: Wall,
+) -> Result<Option<Failure>> {
+    let start = Span { from: outage.from, until: outage.from.after(Duration::from_millis(1)) };
+    let mut scope = Scope::new(start, fleet, usize::MAX)?.for_report(now);
+    scope.targets.retain(|name, _| name == target);
+    scope.skips_later_records = true;
+    let read_until = scope.read.until;
+    let mut history: HistoryWindow<ProbeCounts> =
+        HistoryWindow::read(data, fleet, scope, read_until, |_, _, _, _| {})?;
+    history.update_timelines(read_until);
+
+    let rows = history.agents_of(target).flat_map(|agent| history.rows_of(target, agent));
+    let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| *at < outage.until);
+    let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(outage.from.0));
+    Ok(closest.map(|(_, failure)| failure.clone()))
+}

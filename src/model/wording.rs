@@ -1,0 +1,308 @@
+//! The words for states and reasons, shared by the terminal, the pages, messages and reports.
+//!
+//! Whoever has the evidence picks a value of one of these types, and a display only chooses which
+//! of its forms fits. A display never infers a meaning from the absence of other explanations.
+
+use std::fmt;
+
+use super::{CheckKind, FailureKind};
+use crate::base::keyword::words;
+use crate::base::text::format_list;
+
+/// Maximum number of locations that a [`Diagnosis`] lists by name.
+const LOCATIONS_LISTED_MAX: usize = 2;
+
+/// A target's state as people are told it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Status {
+    Down,
+    /// The target fails while one of its dependencies is down.
+    Unreachable,
+    Slow,
+    /// The target responds now, but keeps going down.
+    Flapping,
+    /// The latest result is too old to count.
+    Stale,
+    /// A heartbeat has not had its first check-in.
+    Waiting,
+    Unknown,
+    Up,
+}
+
+impl Status {
+    /// Returns the single word for tables in the terminal.
+    pub fn word(self) -> &'static str {
+        match self {
+            Status::Down => "down",
+            Status::Unreachable => "unreachable",
+            Status::Slow => "slow",
+            Status::Flapping => "flapping",
+            Status::Stale => "stale",
+            Status::Waiting => "waiting",
+            Status::Unknown => "unknown",
+            Status::Up => "up",
+        }
+    }
+
+    /// Returns the label that stands alone on a page.
+    pub fn label(self) -> &'static str {
+        match self {
+            Status::Down => "Down",
+            Status::Unreachable => "Unreachable",
+            Status::Slow => "Slow",
+            Status::Flapping => "Flapping",
+            Status::Stale => "No data",
+            Status::Waiting => "Waiting",
+            Status::Unknown => "Unknown",
+            Status::Up => "Up",
+        }
+    }
+
+    /// Returns the words that complete "the target is" and "3 targets are".
+    pub fn complement(self) -> &'static str {
+        match self {
+            Status::Stale | Status::Unknown => "without results",
+            Status::Waiting => "waiting for a first heartbeat",
+            _ => self.word(),
+        }
+    }
+}
+
+/// Why a check failed. It holds no text from a server, so its words are safe for any audience.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reason {
+    Refused,
+    NoResponse,
+    NoRoute,
+    Closed,
+    Dns,
+    HttpStatus(u16),
+    WrongResponse,
+    /// The agent could not attempt the probe.
+    NotProbed,
+    Unsupported,
+    /// A job did not check in on time.
+    Overdue,
+    JobFailed,
+    /// A job's check-in could not have been received.
+    NotListening,
+}
+
+impl Reason {
+    /// Classifies a failure of a check of this `kind`. `text` is the failure's message.
+    pub fn new(kind: &CheckKind, why: FailureKind, text: &str) -> Reason {
+        if kind.has_check_in_url() {
+            Reason::of_heartbeat(why)
+        } else {
+            Reason::of_probe(why, text)
+        }
+    }
+
+    pub fn of_probe(why: FailureKind, text: &str) -> Reason {
+        match why {
+            FailureKind::Refused => Reason::Refused,
+            FailureKind::Timeout => Reason::NoResponse,
+            FailureKind::Unreachable => Reason::NoRoute,
+            FailureKind::Reset | FailureKind::Closed => Reason::Closed,
+            FailureKind::Dns => Reason::Dns,
+            FailureKind::Mismatch => {
+                http_status(text).map_or(Reason::WrongResponse, Reason::HttpStatus)
+            }
+            FailureKind::Local => Reason::NotProbed,
+            FailureKind::Unsupported => Reason::Unsupported,
+        }
+    }
+
+    pub fn of_heartbeat(why: FailureKind) -> Reason {
+        match why {
+            FailureKind::Timeout => Reason::Overdue,
+            FailureKind::Mismatch => Reason::JobFailed,
+            _ => Reason::NotListening,
+        }
+    }
+
+    /// Returns the name of the kind of reason, which is the same for every HTTP status.
+    pub fn category(self) -> &'static str {
+        match self {
+            Reason::Refused => "refused",
+            Reason::NoResponse => "no answer",
+            Reason::NoRoute => "no route",
+            Reason::Closed => "hung up",
+            Reason::Dns => "DNS error",
+            Reason::HttpStatus(_) | Reason::WrongResponse => "wrong answer",
+            Reason::NotProbed => "can't probe",
+            Reason::Unsupported => "unsupported",
+            Reason::Overdue => "overdue",
+            Reason::JobFailed => "job failed",
+            Reason::NotListening => "not listening",
+        }
+    }
+
+    /// Returns the operator's short form, which fits into a table cell.
+    pub fn label(self) -> String {
+        match self {
+            Reason::HttpStatus(status) => status.to_string(),
+            _ => self.category().to_string(),
+        }
+    }
+
+    /// Returns the reason for a reader who doesn't run the network.
+    pub fn for_customer(self) -> &'static str {
+        match self {
+            Reason::Refused => "refused connections",
+            Reason::NoResponse => "did not respond",
+            Reason::NoRoute => "could not be reached",
+            Reason::Closed => "dropped connections",
+            Reason::Dns => "its name could not be looked up",
+            Reason::HttpStatus(400..) => "responded with an error",
+            Reason::HttpStatus(_) | Reason::WrongResponse => "did not respond as expected",
+            Reason::NotProbed | Reason::Unsupported | Reason::NotListening => {
+                "could not be checked"
+            }
+            Reason::Overdue => "the job did not run",
+            Reason::JobFailed => "the job failed",
+        }
+    }
+}
+
+/// Returns the HTTP status with which a failure's message begins. Records store it nowhere else.
+fn http_status(text: &str) -> Option<u16> {
+    // Older agents write `HOST:PORT returned 502 Bad Gateway`.
+    let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
+    let word = after_address.unwrap_or(text).split([' ', ',']).next()?;
+    word.parse().ok().filter(|status| word.len() == 3 && *status >= 100)
+}
+
+/// What the states of a target at its locations say about where its problem lies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Diagnosis<'a> {
+    DependencyDown,
+    /// The target is down now, and keeps coming back.
+    Intermittent,
+    /// Each of several locations sees this state.
+    Everywhere(Status),
+    /// These locations see this state, and the others don't.
+    From(Status, Vec<&'a str>),
+    /// Most locations see a problem, but not these.
+    UpOnlyFrom(Vec<&'a str>),
+    /// The locations that see no problem are too old to run the whole check.
+    WeakerCheckPasses,
+}
+
+impl fmt::Display for Diagnosis<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |names: &[&str]| format_list(names, LOCATIONS_LISTED_MAX);
+        match self {
+            Diagnosis::DependencyDown => f.write_str("a dependency is down"),
+            Diagnosis::Intermittent => f.write_str("intermittent"),
+            Diagnosis::Everywhere(status) => write!(f, "{} everywhere", status.word()),
+            Diagnosis::From(status, names) => write!(f, "{} from {}", status.word(), list(names)),
+            Diagnosis::UpOnlyFrom(names) => write!(f, "up only from {}", list(names)),
+            Diagnosis::WeakerCheckPasses => f.write_str("only a weaker check passes"),
+        }
+    }
+}
+
+words! {
+    /// What is wrong, for the conditions that can have several causes: an agent in trouble, a
+    /// certificate that needs attention, and locations that disagree.
+    pub enum Problem {
+        Spool = "spool",
+        History = "history",
+        Rejected = "rejected",
+        Unresolved = "unresolved",
+        Outdated = "outdated",
+        CertificateExpiring = "certificate_expiring",
+        CertificateExpired = "certificate_expired",
+        CertificateInvalid = "certificate_invalid",
+        CertificateDiffers = "certificate_differs",
+    }
+}
+
+impl Problem {
+    /// Returns the words that follow the name of the agent or target.
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Problem::Spool => "cannot store results",
+            Problem::History => "results are not stored by the manager",
+            Problem::Rejected => "rejected its configuration",
+            Problem::Unresolved => "cannot resolve names",
+            Problem::Outdated => "needs an upgrade",
+            Problem::CertificateExpiring => "certificate expires soon",
+            Problem::CertificateExpired => "certificate has expired",
+            Problem::CertificateInvalid => "certificate is invalid",
+            Problem::CertificateDiffers => "certificate differs between locations",
+        }
+    }
+}
+
+/// What is wrong with a site, ordered from worst to least.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SiteProblem {
+    /// The agent is disconnected.
+    Away,
+    /// The agent is connected, but its line is down.
+    NoNetwork,
+    Degraded,
+    OnBackup,
+}
+
+impl SiteProblem {
+    /// Returns the sentence, without a full stop, that says that `site` has this problem.
+    pub fn sentence(self, site: &str) -> String {
+        match self {
+            SiteProblem::Away => format!("{site} is away"),
+            SiteProblem::NoNetwork => format!("{site} has lost its network"),
+            SiteProblem::Degraded => format!("The line of {site} is degraded"),
+            SiteProblem::OnBackup => format!("{site} is on its backup line"),
+        }
+    }
+}
+
+/// The result of one run of a heartbeat's job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RunResult {
+    Succeeded,
+    Failed,
+    /// The job did not check in on time.
+    Missed,
+}
+
+impl RunResult {
+    pub fn word(self) -> &'static str {
+        match self {
+            RunResult::Succeeded => "succeeded",
+            RunResult::Failed => "failed",
+            RunResult::Missed => "missed",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_takes_nothing_but_an_http_status_from_the_message() {
+        for (text, label, for_customer) in [
+            ("502 Bad Gateway after a redirect to /app/", "502", "responded with an error"),
+            ("599, expected 200", "599", "responded with an error"),
+            ("shop:443 returned 404 Not Found", "404", "responded with an error"),
+            ("200, expected 401", "200", "did not respond as expected"),
+            ("192.0.2.7:25: got \"554 no\"", "wrong answer", "did not respond as expected"),
+            ("json: code is 500, expected 0", "wrong answer", "did not respond as expected"),
+            ("+50 more", "wrong answer", "did not respond as expected"),
+        ] {
+            let reason = Reason::of_probe(FailureKind::Mismatch, text);
+            assert_eq!((&*reason.label(), reason.for_customer()), (label, for_customer), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_timeout_means_something_else_for_a_heartbeat() {
+        let job = CheckKind::Cron(Default::default());
+        let reasons =
+            [CheckKind::Ping, job].map(|kind| Reason::new(&kind, FailureKind::Timeout, ""));
+        assert_eq!(reasons.map(Reason::for_customer), ["did not respond", "the job did not run"]);
+    }
+}
