@@ -16,8 +16,8 @@ use crate::base::units::format_size;
 use crate::manager::pins;
 use crate::model::Wall;
 use crate::model::config::{
-    Catalogue, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, WrittenSecrets, locate_problems,
-    parse_fleet,
+    Catalogue, CatalogueFiles, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, WrittenSecrets,
+    locate_problems, parse_fleet,
 };
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
@@ -91,10 +91,13 @@ const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
 /// The file in the data directory that holds the catalogue.
 const CATALOGUE_FILE: &str = "fleet.catalogue";
+/// The file that holds the parts of the catalogue that would not survive a rollback.
+const SUPPLEMENT_FILE: &str = "fleet.supplement";
 /// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
 /// about four million changes.
 const CATALOGUE_BYTES_MAX: usize = 512 << 20;
-/// The file in which earlier releases stored the fleet's edits. It is read once and never modified.
+/// The file in which earlier releases stored the fleet's edits. It is never modified, but such
+/// a release extends it after a rollback.
 const EDITS_FILE: &str = "fleet.edits";
 const EDITS_BYTES_MAX: usize = 32 << 20;
 
@@ -230,7 +233,7 @@ pub enum CatalogueSource {
     File,
     /// The catalogue was read from a damaged file. Holds the number of damaged lines.
     DamagedFile(usize),
-    /// The catalogue is new, or was migrated from the data of an earlier release.
+    /// The catalogue is new, or was completed from the data of an earlier release.
     Created,
 }
 
@@ -242,30 +245,59 @@ pub enum CatalogueSource {
 /// Fails if a file exists but can't be read, because continuing would overwrite the history in that
 /// file.
 pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<CatalogueSource> {
-    let mut loader = ZoneLoader::default();
-    // Ignore errors. If the time zone file of a maintenance window no longer exists, the window is
-    // interpreted in UTC.
-    let mut load_zone = |window: &mut Maintenance| {
-        load_window_zones(from_mut(window), &mut loader, &mut Problems::default());
-    };
-    let stored =
-        catalogue_file(data).read_with(|bytes| Ok(Catalogue::parse(bytes, now, &mut load_zone)))?;
-    let (mut catalogue, source) = match stored {
-        None => (Catalogue::parse(b"", now, &mut load_zone).0, CatalogueSource::Created),
-        Some((catalogue, 0)) if !catalogue.is_empty() => (catalogue, CatalogueSource::File),
-        // An empty file has lost at least one line.
-        Some((catalogue, lines)) => (catalogue, CatalogueSource::DamagedFile(lines.max(1))),
+    let (mut catalogue, damaged) = read_catalogue(data, now)?;
+    let mut source = match damaged.main + damaged.supplement {
+        0 if catalogue.is_empty() => CatalogueSource::Created,
+        0 => CatalogueSource::File,
+        lines => CatalogueSource::DamagedFile(lines),
     };
 
-    if catalogue.is_empty() && has_been_used(data) {
-        let edits = read_if_exists(&data.join(EDITS_FILE), EDITS_BYTES_MAX)?;
+    let edits = read_if_exists(&data.join(EDITS_FILE), EDITS_BYTES_MAX)?;
+    let edits = String::from_utf8_lossy(&edits);
+    let is_behind =
+        if catalogue.is_empty() { has_been_used(data) } else { catalogue.lacks(&edits) };
+    if is_behind {
         let copy = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok();
         let applied = copy.and_then(|copy| parse_fleet(&copy, KeyRule::Waived).ok());
         let applied = applied.as_ref().unwrap_or(fleet);
-        catalogue = Catalogue::migrate(&String::from_utf8_lossy(&edits), applied, now, load_zone);
+        let mut loader = ZoneLoader::default();
+        // Ignore errors. If the time zone file of a maintenance window no longer exists, the window
+        // is interpreted in UTC.
+        let load_zone = |window: &mut Maintenance| {
+            load_window_zones(from_mut(window), &mut loader, &mut Problems::default());
+        };
+        catalogue = if catalogue.is_empty() {
+            Catalogue::migrate(&edits, applied, now, load_zone)
+        } else {
+            catalogue.caught_up(&edits, applied, now, load_zone)
+        };
+        if source == CatalogueSource::File {
+            source = CatalogueSource::Created;
+        }
     }
     fleet.catalogue = Arc::new(catalogue);
     Ok(source)
+}
+
+/// Reads the catalogue, and counts the damaged lines in each of its files.
+fn read_catalogue(data: &Path, now: Wall) -> Result<(Catalogue, CatalogueFiles<usize>)> {
+    // Read the files in the opposite order to that of saving, so that the supplement is not older.
+    let paths = catalogue_files(data);
+    let main = paths.main.read_bytes()?;
+    let supplement = paths.supplement.read_bytes()?;
+    let contents = CatalogueFiles {
+        main: main.as_deref().unwrap_or_default(),
+        supplement: supplement.as_deref().unwrap_or_default(),
+    };
+    let mut loader = ZoneLoader::default();
+    let (catalogue, mut damaged) = Catalogue::parse(contents, now, |name| loader.load(name).ok());
+
+    // An empty file has lost at least one line.
+    let is_empty =
+        |bytes: Option<Vec<u8>>| bytes.is_some_and(|bytes| bytes.iter().all(|byte| *byte == b'\n'));
+    damaged.main += usize::from(is_empty(main));
+    damaged.supplement += usize::from(is_empty(supplement));
+    Ok((catalogue, damaged))
 }
 
 fn read_if_exists(path: &Path, bytes_max: usize) -> Result<Vec<u8>> {
@@ -279,18 +311,35 @@ fn has_been_used(data: &Path) -> bool {
     has_records || traces.iter().any(|path| files::exists(path))
 }
 
-/// Atomically saves the catalogue.
+/// Saves the catalogue. The supplement comes first, because it may be newer than the main file but
+/// not older.
 pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
-    catalogue_file(data).save_bytes(catalogue.to_text().as_bytes())
+    let CatalogueFiles { main, supplement } = catalogue_files(data);
+    let contents = catalogue.to_files();
+    if !has_content(supplement.path(), contents.supplement.as_bytes()) {
+        supplement.save_bytes(contents.supplement.as_bytes())?;
+    }
+    main.save_bytes(contents.main.as_bytes())
 }
 
-/// Backs up the catalogue file before its damaged lines are dropped. Returns the backup's path.
-pub(crate) fn back_up_catalogue(data: &Path) -> Result<PathBuf> {
-    catalogue_file(data).keep_copy()
+/// Backs up the catalogue's damaged files before their damaged lines are dropped. Returns the paths
+/// of the backups, as text.
+pub(crate) fn back_up_catalogue(data: &Path, now: Wall) -> Result<String> {
+    let CatalogueFiles { main, supplement } = catalogue_files(data);
+    let (_, damaged) = read_catalogue(data, now)?;
+    let mut backups = Vec::new();
+    for (file, lines) in [(main, damaged.main), (supplement, damaged.supplement)] {
+        if lines > 0 {
+            backups.push(file.keep_copy()?.display().to_string());
+        }
+    }
+    Ok(backups.join(" and "))
 }
 
-fn catalogue_file(data: &Path) -> StateFile {
-    StateFile::new(data.join(CATALOGUE_FILE), "a catalogue").with_limit(CATALOGUE_BYTES_MAX)
+fn catalogue_files(data: &Path) -> CatalogueFiles<StateFile> {
+    let file =
+        |name| StateFile::new(data.join(name), "a catalogue").with_limit(CATALOGUE_BYTES_MAX);
+    CatalogueFiles { main: file(CATALOGUE_FILE), supplement: file(SUPPLEMENT_FILE) }
 }
 
 /// Saves the path and content of the fleet file in the data directory. Files that are already up to

@@ -111,7 +111,7 @@ impl Muted<'_> {
         let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
         let Some(target) = catalogue.listed(target.0) else { return Vec::new() };
         let periods = catalogue.occurrences(window, EXCLUDED_MAX).of(target);
-        periods.iter().filter(|period| period.exclude).map(|period| period.span).collect()
+        periods.iter().filter(|period| period.window.exclude).map(|period| period.span).collect()
     }
 
     /// Returns why `group` is currently muted, or `None` if it is not. Callers use this to mute the

@@ -102,7 +102,7 @@ pub fn any_matches(patterns: &[Pattern], (target, group): TargetAndGroup<'_>) ->
 
 /// A weekly schedule such as `Sun 02:00-04:00`, `Mon-Fri 22:00-06:00` or `Sat,Sun 00:00-24:00`. If
 /// the end time is not after the start time, the window ends on the next day.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Weekly {
     /// A bit mask of the days on which the window starts. Bit 0 is Monday.
     days: u8,

@@ -104,7 +104,7 @@ impl ScopeTarget {
         window: Span,
     ) -> Result<ScopeTarget> {
         let maintenance = occurrences.of(target);
-        let excluded = maintenance.iter().filter(|period| period.exclude);
+        let excluded = maintenance.iter().filter(|period| period.window.exclude);
         let excluded: Vec<Span> = excluded.map(|period| period.span).collect();
         if excluded.len() > EXCLUDED_MAX {
             return Err(Error::new(format!(

@@ -369,6 +369,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods)
     }
 
+    pub(super) fn paused(&self, target: &Name) -> Spans {
+        self.scope.catalogue.get(target).map(CatalogueTarget::paused).unwrap_or_default()
+    }
+
     /// Returns the periods whose records were deleted by the manager or lost by `agent`.
     pub(super) fn missing_records(&self, agent: &Name) -> Spans {
         let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);

@@ -182,8 +182,8 @@ impl Core {
         match fleet_file::attach_catalogue(fleet, self.data(), self.now())? {
             CatalogueSource::File => file.saved_catalogue = Some(Arc::clone(&fleet.catalogue)),
             CatalogueSource::DamagedFile(lines) => {
-                let backup = match fleet_file::back_up_catalogue(self.data()) {
-                    Ok(path) => format!("a copy is in {}", path.display()),
+                let backup = match fleet_file::back_up_catalogue(self.data(), self.now()) {
+                    Ok(paths) => format!("a copy is in {paths}"),
                     Err(error) => error.to_string(),
                 };
                 let lines = pluralize(lines, "damaged line");

@@ -29,8 +29,8 @@ mod script;
 pub use agent::{agent_config_json, parse_agent_config};
 pub use capability::{Capabilities, Limitations};
 pub(crate) use fleet::{
-    AgentNames, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher, Occurrences,
-    Probing, TargetId, former_name,
+    AgentNames, CatalogueFiles, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher,
+    Occurrences, Probing, RevisionKind, TargetId, former_name,
 };
 pub use fleet::{
     BUILT_IN, Catalogue, Contact, Defaults, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,

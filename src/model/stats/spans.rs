@@ -23,6 +23,17 @@ impl Spans {
         Spans(spans)
     }
 
+    /// Adds `span`, which must not be empty, to the set.
+    pub(crate) fn insert(&mut self, span: Span) {
+        let first = self.0.partition_point(|known| known.until < span.from);
+        let end = self.0.partition_point(|known| known.from <= span.until);
+        let joined = self.0[first..end].iter().fold(span, |joined, known| Span {
+            from: joined.from.min(known.from),
+            until: joined.until.max(known.until),
+        });
+        self.0.splice(first..end, [joined]);
+    }
+
     pub fn contains(&self, at: Wall) -> bool {
         self.after(at).first().is_some_and(|span| span.from <= at)
     }
@@ -105,6 +116,12 @@ mod tests {
         ] {
             let got: Vec<_> = spans(given).0.iter().map(|s| (s.from.0, s.until.0)).collect();
             assert_eq!(got, joined, "{given:?}");
+
+            let mut inserted = Spans::default();
+            for span in given.iter().flat_map(|span| spans(&[*span]).0) {
+                inserted.insert(span);
+            }
+            assert_eq!(inserted, spans(joined), "{given:?}");
         }
     }
 

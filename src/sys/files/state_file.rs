@@ -68,6 +68,11 @@ impl StateFile {
         parsed.context(|| format!("read {}", self.path.display()))
     }
 
+    /// Like [`StateFile::read`], but returns the bytes unparsed.
+    pub fn read_bytes(&self) -> Result<Option<Vec<u8>>> {
+        exists(&self.path).then(|| read_bounded(&self.path, self.bytes_max)).transpose()
+    }
+
     /// Reads the file as JSON, and sets it aside if it is damaged. Returns `None` in that case, or
     /// if it doesn't exist. The caller must hold the lock on the data directory.
     ///

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::comments::Comments;
 use super::ledger::{Explanation, Ledger, UnobservedCause};
 use super::{ProbeCounts, ReportStats, TargetReport};
 use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
@@ -14,7 +15,7 @@ use crate::manager::evaluate::site::{SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::StateChange;
 use crate::manager::history::window::HistoryWindow;
 use crate::model::config::{MaintenancePeriod, Selection};
-use crate::model::maintenance::{Span, any_matches};
+use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
 
@@ -50,6 +51,8 @@ pub(super) struct MaintenanceEntry {
     /// When the maintenance window was added to the fleet file, if it was added retroactively.
     /// `None` if it was already in the file when this occurrence of the window began.
     pub entered_afterwards: Option<Wall>,
+    /// The window's title, which customers may read. It must be escaped before it is displayed.
+    pub title: Option<String>,
     /// The maintenance window's comment, as plain text. It must be escaped before it is displayed.
     pub comment: Option<String>,
     /// The targets in the report that this maintenance window applies to.
@@ -65,6 +68,7 @@ pub(super) struct Accountant<'w> {
     part: &'w Selection,
     /// The availability timeline of each agent's location, keyed by agent name.
     sites: BTreeMap<&'w Name, SiteTimeline>,
+    comments: Comments<'w>,
 }
 
 impl<'w> Accountant<'w> {
@@ -79,7 +83,8 @@ impl<'w> Accountant<'w> {
                 sites.entry(agent).or_insert_with(|| history.site(agent, now));
             }
         }
-        Accountant { past: history, part: selection, sites }
+        let comments = Comments::new(&history.fleet, selection);
+        Accountant { past: history, part: selection, sites, comments }
     }
 
     /// Divides the time in which a target existed (the `existed` periods) into up, down, excluded
@@ -103,7 +108,7 @@ impl<'w> Accountant<'w> {
         // Compute how much time was excluded from the uptime calculation after the fact, by
         // maintenance windows that were added to the fleet file later.
         let scoped = &self.past.scope.targets[&target.label];
-        let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
+        let excluding = scoped.maintenance.iter().filter(|period| period.window.exclude);
         let excluded_in_advance = excluding
             .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
         let excluded_afterwards = scoped
@@ -119,34 +124,20 @@ impl<'w> Accountant<'w> {
         let down = periods_in(&self.changes(&target.label, None), &[State::Down]);
         let mut entries = Vec::new();
         let periods = &self.past.scope.targets[&target.label].maintenance;
-        for (index, period) in periods.iter().enumerate() {
-            let Some(added) = added_part(period, &periods[..index]) else { continue };
+        for (period, added) in added_parts(periods) {
             for span in target.existed.within(added) {
                 entries.push(MaintenanceEntry {
                     span,
-                    exclude: period.exclude,
+                    exclude: period.window.exclude,
                     entered_afterwards: Some(period.entered).filter(|entered| *entered > span.from),
-                    comment: self.comment(target, span, period.exclude),
+                    title: period.window.title.clone(),
+                    comment: self.comments.find(&period.window, target),
                     targets: vec![target.name.clone()],
                     down_ms: down.overlap_ms(span.from, span.until),
                 });
             }
         }
         entries
-    }
-
-    /// Returns the comment attached to the maintenance window that covers `target` during `span`.
-    /// Returns `None` if the window is no longer in the fleet file, because the catalogue doesn't
-    /// store comments, or if the comment may be about somebody else.
-    fn comment(&self, target: &TargetReport, span: Span, exclude: bool) -> Option<String> {
-        let fleet = &self.past.fleet;
-        let window = fleet.maintenance.iter().find(|window| {
-            let occurrence = window.next(span.from).and_then(|next| next.overlap(span));
-            window.exclude == exclude
-                && occurrence == Some(span)
-                && any_matches(&window.targets, (&target.label, target.group.as_ref()))
-        })?;
-        window.comment.clone().filter(|_| self.part.may_read_comment(window, fleet))
     }
 
     fn changes(&self, target: &Name, agent: Option<&Name>) -> Cow<'w, [StateChange]> {
@@ -165,7 +156,8 @@ impl<'w> Accountant<'w> {
         let unexplained_outages = self.site_outages(target, &[SiteCause::Unknown]);
         let stopped = self.stopped_periods(target);
 
-        let mut explanations = Vec::new();
+        let mut explanations =
+            vec![explanation(UnobservedCause::Paused, self.past.paused(target), None)];
         for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, periods.clone(), None));
         }
@@ -358,26 +350,31 @@ impl<'w> Accountant<'w> {
     }
 }
 
-/// Returns the part of a maintenance period that the report should list, if any. `earlier` holds
-/// the periods that were added to the fleet file before this one.
+/// Returns the part of each maintenance period that the report should list. The `periods` must be
+/// in the order in which their windows were added.
 ///
 /// Editing a maintenance window, for example to rename one of its targets, makes it look newly
 /// added. The time before the edit would then be listed twice, the second time as retroactive
-/// maintenance. To avoid that, the time before the edit is left out if `earlier` already covers all
-/// of it.
-fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
-    let Some(retroactive) = period.span.overlap(Span { from: Wall(0), until: period.entered })
-    else {
-        return Some(period.span);
-    };
-    let alike = earlier
-        .iter()
-        .filter(|other| other.exclude == period.exclude && other.entered < period.entered);
-    let covered = Spans::new(alike.map(|other| other.span).collect());
-    if !Spans::new(vec![retroactive]).without(&covered).is_empty() {
-        return Some(period.span);
+/// maintenance. To avoid that, the time before the edit is left out if earlier windows already cover
+/// all of it.
+fn added_parts(periods: &[MaintenancePeriod]) -> Vec<(&MaintenancePeriod, Span)> {
+    let mut parts = Vec::new();
+    // The time that earlier edits have covered without `exclude`, and with it.
+    let mut covered = [Spans::default(), Spans::default()];
+    for of_one_edit in periods.chunk_by(|a, b| a.entered == b.entered) {
+        for period in of_one_edit {
+            let retroactive = period.span.overlap(Span { from: Wall(0), until: period.entered });
+            let is_repeated = retroactive
+                .is_some_and(|span| covered[usize::from(period.window.exclude)].covers(span));
+            let from = if is_repeated { period.entered } else { Wall(0) };
+            parts
+                .extend(period.span.overlap(Span { from, ..Span::ALL }).map(|span| (period, span)));
+        }
+        for period in of_one_edit {
+            covered[usize::from(period.window.exclude)].insert(period.span);
+        }
     }
-    period.span.overlap(Span { from: period.entered, ..Span::ALL })
+    parts
 }
 
 fn explanation(cause: UnobservedCause, periods: Spans, state: Option<State>) -> Explanation {
@@ -424,6 +421,6 @@ impl MaintenanceEntry {
     /// Returns a sort key that orders entries by time, and is equal for all entries of the same
     /// occurrence of a maintenance window.
     fn occurrence(&self) -> impl Ord {
-        (self.span, self.exclude, self.entered_afterwards, &self.comment)
+        (self.span, self.exclude, self.entered_afterwards, &self.title, &self.comment)
     }
 }

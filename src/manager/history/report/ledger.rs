@@ -34,6 +34,9 @@ words! {
         /// The agent has not delivered its records for the period yet, so it is too early to tell
         /// why results are missing.
         Pending = "pending",
+        /// The agent was replaced or removed before it had delivered its results.
+        Lost = "lost",
+        Paused = "paused",
     }
 }
 
@@ -47,6 +50,8 @@ impl UnobservedCause {
             UnobservedCause::Uncheckable => "not checkable",
             UnobservedCause::History => "history no longer kept",
             UnobservedCause::Pending => "results not delivered yet",
+            UnobservedCause::Lost => "results never arrived",
+            UnobservedCause::Paused => "paused",
         }
     }
 }

@@ -12,6 +12,7 @@
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
 mod account;
+mod comments;
 mod csv;
 mod html;
 mod json;

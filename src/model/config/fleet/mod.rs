@@ -45,8 +45,8 @@ pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
 pub(crate) use assignment::{Location, Outcome, Placements, Sighting};
 pub use catalogue::Catalogue;
 pub(crate) use catalogue::{
-    AgentNames, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher, Occurrences,
-    Probing, TargetId, former_name,
+    AgentNames, CatalogueFiles, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher,
+    Occurrences, Probing, RevisionKind, TargetId, former_name,
 };
 pub use groups::{FleetGroup, Selection};
 pub(crate) use import::NO_PORT;

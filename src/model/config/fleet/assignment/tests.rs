@@ -177,8 +177,8 @@ fn a_trial_cannot_make_a_target_down() {
     play.fleet.targets[0].name = "files".parse().unwrap();
     play.fleet.update_catalogue(Wall(30));
 
-    let text = play.fleet.catalogue.to_text();
-    let (catalogue, _) = super::super::Catalogue::parse(text.as_bytes(), Wall(40), |_| {});
+    let catalogue =
+        super::super::catalogue::tests::load(&play.fleet.catalogue.to_files(), Wall(40));
     let rules = &catalogue.listed(&play.fleet.targets[0].name).unwrap().rules;
     let quorums = [15, 25, 35].map(|at| rules.at(Wall(at)).down_when);
     assert_eq!(quorums, [DownWhen::Never, DownWhen::Any, DownWhen::Any]);

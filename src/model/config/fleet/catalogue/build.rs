@@ -6,48 +6,17 @@ use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::entry::{Change, Entry, TargetId, TargetState, Traits, TraitsInterner};
+use super::entry::{Change, Entry, TargetId, TargetState, Traits};
+use super::revisions::{RevisionKind, Rewrite};
 use super::target::{CatalogueTarget, Version};
 use super::windows::ListedWindow;
 use super::{Catalogue, Dated, FORGOTTEN, NEVER, eras};
 use crate::model::config::Settings;
 use crate::model::config::fleet::rules::rules;
-use crate::model::maintenance::{Maintenance, Span};
+use crate::model::maintenance::Span;
 use crate::model::{DownWhen, NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
 
 impl Catalogue {
-    /// Parses the catalogue file, skipping damaged lines. Returns the catalogue and the number of
-    /// skipped lines. `load_zone` must load the rules of a maintenance window's time zone.
-    pub(crate) fn parse(
-        bytes: &[u8],
-        now: Wall,
-        mut load_zone: impl FnMut(&mut Maintenance),
-    ) -> (Catalogue, usize) {
-        let mut interner = TraitsInterner::default();
-        let mut entries = Vec::new();
-        let mut damaged = 0;
-        for line in bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-            let Ok(mut entry) = Entry::parse(line, &mut interner) else {
-                damaged += 1;
-                continue;
-            };
-            if let Change::Window(_, window) = &mut entry.change {
-                load_zone(Arc::make_mut(window));
-            }
-            entries.push(entry);
-        }
-        (Catalogue::build(entries, now), damaged)
-    }
-
-    /// Serializes the catalogue as the text of its file.
-    pub(crate) fn to_text(&self) -> String {
-        let mut text = String::new();
-        for entry in &self.entries {
-            entry.write(&mut text);
-        }
-        text
-    }
-
     /// Creates a catalogue by replaying `entries`, oldest first. Entries that are dated after `now`
     /// are treated as already in effect.
     pub(super) fn build(mut entries: Vec<Entry>, now: Wall) -> Catalogue {
@@ -90,7 +59,7 @@ impl Catalogue {
                     version.span.until = version.span.until.min(at);
                 }
             }
-            Change::Merged { earlier, into } => self.merge(*earlier, *into),
+            Change::Merged { earlier, into } => self.merge(*earlier, *into, at),
             Change::Defaults(settings) => self.defaults.push((from, **settings)),
             Change::Group(name, agents) => {
                 // Start a new group's history with an empty agent list, which covers the time
@@ -99,11 +68,7 @@ impl Catalogue {
                 history.or_insert_with(|| vec![(Wall(0), Vec::new())]).push((from, agents.clone()));
                 self.reuse_name(name, at);
             }
-            Change::GroupRenamed { from: old, to: new } => {
-                for version in self.versions_in(old) {
-                    version.group = Some(new.clone());
-                }
-            }
+            Change::GroupRenamed { from: old, to: new } => self.rename_group(old, new, at),
             Change::Agent(name, membership) => {
                 self.agents.entry(name.clone()).or_default().push((from, Some(membership.clone())));
                 self.reuse_name(name, at);
@@ -119,14 +84,22 @@ impl Catalogue {
                     window.listed.until = at;
                 }
             }
+            Change::WindowTitle(number, title) => {
+                if let Some(known) = self.windows.get_mut(number) {
+                    Arc::make_mut(&mut known.window).title.clone_from(title);
+                }
+            }
+            Change::Terms(group, terms) => self.terms.push(group.as_ref(), at, terms.clone()),
             Change::ForgottenTarget(id) => {
-                for version in self.versions_mut(*id) {
-                    version.is_forgotten = true;
+                if let Some(&index) = self.by_id.get(id) {
+                    self.forget(index, at, |_| true);
                 }
             }
             Change::ForgottenGroup(name) => {
-                for version in self.versions_in(name) {
-                    version.is_forgotten |= version.span.until != NEVER;
+                for index in 0..self.targets.len() {
+                    self.forget(index, at, |version| {
+                        version.group.as_ref() == Some(name) && version.span.until != NEVER
+                    });
                 }
             }
             Change::ForgottenName(name) => {
@@ -149,7 +122,16 @@ impl Catalogue {
             self.reuse_name(name, at);
         }
         if let Some(index) = self.by_id.get(&id) {
-            return self.targets[*index].push(version);
+            let target = &mut self.targets[*index];
+            let earlier_count = target.versions.len();
+            let is_first_group = target.is_first_group(&version);
+            target.push(version);
+            if is_first_group {
+                for earlier in &target.versions[..earlier_count] {
+                    self.rewrites.push(Rewrite::new(at, RevisionKind::FirstGroup, id, earlier));
+                }
+            }
+            return;
         }
         // Use placeholders for the target's `rules` and `label`, which are computed once all
         // entries have been applied.
@@ -174,15 +156,40 @@ impl Catalogue {
         }
     }
 
-    /// Iterates over the current and past target configurations that belong to `group`.
-    fn versions_in(&mut self, group: &Name) -> impl Iterator<Item = &mut Version> {
-        let versions = self.targets.iter_mut().flat_map(|target| &mut target.versions);
-        versions.filter(move |version| version.group.as_ref() == Some(group))
+    /// Attributes everything that belongs to the group `old` to the group `new`.
+    fn rename_group(&mut self, old: &Name, new: &Name, at: Wall) {
+        self.terms.rename(old, new);
+        for rewrite in self.rewrites.iter_mut().filter(|known| known.group.as_ref() == Some(old)) {
+            rewrite.group = Some(new.clone());
+        }
+        for target in &mut self.targets {
+            for version in &mut target.versions {
+                if version.group.as_ref() != Some(old) {
+                    continue;
+                }
+                version.group = Some(new.clone());
+                if !version.is_forgotten {
+                    let kind = RevisionKind::GroupRenamed;
+                    self.rewrites.push(Rewrite::new(at, kind, target.id, version));
+                }
+            }
+        }
+    }
+
+    /// Hides the versions of the target at `index` that `is_affected` accepts.
+    fn forget(&mut self, index: usize, at: Wall, is_affected: impl Fn(&Version) -> bool) {
+        let target = &mut self.targets[index];
+        for version in &mut target.versions {
+            if !version.is_forgotten && is_affected(version) {
+                version.is_forgotten = true;
+                self.rewrites.push(Rewrite::new(at, RevisionKind::Forgotten, target.id, version));
+            }
+        }
     }
 
     /// Merges two targets by prepending the history of `earlier` to that of `into`. The history of
     /// `earlier` is cut off at the time when `into` was added.
-    fn merge(&mut self, earlier: TargetId, into: TargetId) {
+    fn merge(&mut self, earlier: TargetId, into: TargetId, at: Wall) {
         let Some(&earlier_index) = self.by_id.get(&earlier) else { return };
         let Some(later) =
             self.by_id(into).filter(|later| later.id != self.targets[earlier_index].id)
@@ -191,8 +198,14 @@ impl Catalogue {
         };
         let mut merged = CatalogueTarget { id: later.id, ..self.targets[earlier_index].clone() };
         merged.versions.retain(|version| version.span.from < later.added());
+        let kept_count = merged.versions.len();
         for version in &later.versions {
             merged.push(version.clone());
+        }
+        // The earlier history can be cut short, and can move to another group.
+        let before = self.targets[earlier_index].versions.iter();
+        for version in before.chain(&merged.versions[..kept_count]) {
+            self.rewrites.push(Rewrite::new(at, RevisionKind::Merged, into, version));
         }
 
         let merged_index = self.by_id[&into];

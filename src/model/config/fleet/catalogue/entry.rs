@@ -6,12 +6,13 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::terms::Terms;
 use crate::base::crypto::sha256;
 use crate::base::json::{self, Field, Member, Object, Value, read_member, text_fields};
 use crate::base::units::{Cidr, HostPort};
 use crate::model::config::Settings;
 use crate::model::maintenance::{Maintenance, Span, Zone};
-use crate::model::{DownWhen, Name, Wall, Want, micros};
+use crate::model::{DownWhen, Name, TargetGoal, Wall, Want, micros};
 
 /// The permanent identifier of a target. Users never see it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -82,6 +83,10 @@ pub(super) enum Change {
     /// A maintenance window was added. The `u64` is the window's ID.
     Window(u64, Arc<Maintenance>),
     WindowDeleted(u64),
+    /// A window's title was set or removed. The latest title applies to all its occurrences.
+    WindowTitle(u64, Option<String>),
+    /// The zone or the goal of a group changed, or the zone of the fleet if there is no name.
+    Terms(Option<Name>, Terms),
     ForgottenTarget(TargetId),
     /// All data recorded so far for targets in this group was hidden by `remove --with-data`.
     ForgottenGroup(Name),
@@ -134,6 +139,38 @@ pub(super) struct Traits {
     pub depends_on: Vec<TargetId>,
     pub tags: Vec<Name>,
     pub was: Option<Name>,
+    pub title: Option<Box<str>>,
+    pub goal: Option<TargetGoal>,
+    pub is_paused: bool,
+}
+
+impl Traits {
+    /// Returns whether any field is set that release 0.3.0 doesn't know. Every field is listed, so
+    /// that a new one can't be overlooked.
+    pub fn has_newer_keys(&self) -> bool {
+        let Traits {
+            group: _,
+            agents: _,
+            is_heartbeat: _,
+            want: _,
+            check: _,
+            depends_on: _,
+            tags: _,
+            was: _,
+            settings,
+            is_derived,
+            is_trial,
+            title,
+            goal,
+            is_paused,
+        } = self;
+        *is_derived
+            || *is_trial
+            || *is_paused
+            || title.is_some()
+            || goal.is_some()
+            || settings.needs_line.is_some()
+    }
 }
 
 #[derive(Default)]
@@ -262,6 +299,16 @@ impl Change {
             Change::WindowDeleted(number) => {
                 o.str("entry", "window deleted").field("number", number)
             }
+            Change::WindowTitle(number, title) => {
+                o.str("entry", "window title").field("number", number).field("title", title)
+            }
+            Change::Terms(group, Terms { zone, goal }) => {
+                let zone = zone.as_ref().map(Zone::to_string);
+                o.str("entry", "terms")
+                    .field("group", group)
+                    .field("zone", &zone)
+                    .field("goal", goal)
+            }
             Change::ForgottenTarget(id) => o.str("entry", "target forgotten").field("id", id),
             Change::ForgottenGroup(name) => o.str("entry", "group forgotten").field("name", name),
             Change::ForgottenName(name) => o.str("entry", "name forgotten").field("name", name),
@@ -300,6 +347,15 @@ impl Change {
                 Change::Window(read_member(members, "number")?, Arc::new(read_window(members)?))
             }
             "window deleted" => Change::WindowDeleted(read_member(members, "number")?),
+            "window title" => {
+                Change::WindowTitle(read_member(members, "number")?, read_member(members, "title")?)
+            }
+            "terms" => {
+                let zone: Option<String> = read_member(members, "zone")?;
+                let zone = zone.map(|name| name.parse()).transpose()?;
+                let terms = Terms { zone, goal: read_member(members, "goal")? };
+                Change::Terms(read_member(members, "group")?, terms)
+            }
             "target forgotten" => Change::ForgottenTarget(read_member(members, "id")?),
             "group forgotten" => Change::ForgottenGroup(read_member(members, "name")?),
             "name forgotten" => Change::ForgottenName(read_member(members, "name")?),
@@ -325,11 +381,18 @@ impl TargetState {
             was,
             is_derived,
             is_trial,
+            title,
+            goal,
+            is_paused,
         } = &*self.traits;
         o.field("name", &self.name).field("address", &self.address);
         o.field("group", group).field("agents", agents).field("was", was);
         write_settings(o, settings).field("heartbeat", &is_heartbeat.then_some(true));
         o.field("derived", &is_derived.then_some(true)).field("trial", &is_trial.then_some(true));
+        o.field("paused", &is_paused.then_some(true)).field("goal", goal);
+        if let Some(title) = title {
+            o.str("title", title);
+        }
         if *want != Want::default() {
             o.field("want", want);
         }
@@ -357,6 +420,9 @@ impl TargetState {
             depends_on: read_or(members, "depends_on", Vec::new())?,
             tags: read_or(members, "tags", Vec::new())?,
             was: read_member(members, "was")?,
+            title: read_member::<Option<String>>(members, "title")?.map(Box::from),
+            goal: read_member(members, "goal")?,
+            is_paused: read_or(members, "paused", false)?,
         };
         Ok(TargetState {
             name: read_member(members, "name")?,

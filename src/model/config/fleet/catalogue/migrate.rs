@@ -5,13 +5,18 @@
 //! the edits, newest first. The file doesn't record when targets were added or which agents they
 //! were assigned to. It also doesn't distinguish a changed target from one that was removed and
 //! added again.
+//!
+//! After a rollback, the earlier release appends to the file again. Those edits are converted in the
+//! same way, and [`Graft`] attaches them to the existing catalogue.
 
 use std::collections::{BTreeMap, HashMap};
+use std::mem::take;
 use std::sync::Arc;
 
 use super::entry::{
     self, Change, Membership, TargetId, TargetState, Traits, TraitsInterner, rule_settings,
 };
+use super::graft::Graft;
 use super::identify::{GroupChange, renamed_groups};
 use super::update::{diff_windows, state_of, traits_of};
 use super::{Catalogue, FORGOTTEN};
@@ -76,55 +81,110 @@ impl Catalogue {
         now: Wall,
         mut load_zone: impl FnMut(&mut Maintenance),
     ) -> Catalogue {
-        let lines = text.lines();
+        let mut edits: Vec<Edit> = parse_edits(text).collect();
+        let stamps = stamps_of(&edits, Wall(0));
+        let mut changes = FleetState::new(fleet).undo_all(&edits, &stamps);
+        let windows = window_lists(&mut edits, fleet, &mut load_zone);
+        add_windows(Vec::new(), 0, &windows, &mut changes);
+        Catalogue::build(entries_of(changes, &edits, &stamps), now)
+    }
+
+    /// Returns whether `text`, the contents of `fleet.edits`, has edits that are newer than the
+    /// catalogue. An earlier release has then been running since the migration.
+    pub(crate) fn lacks(&self, text: &str) -> bool {
+        parse_edits(text).next_back().is_some_and(|edit| edit.until > self.stamp())
+    }
+
+    /// Returns a copy of the catalogue with the edits that it [lacks](Catalogue::lacks). The
+    /// arguments are those of [`Catalogue::migrate`].
+    pub(crate) fn caught_up(
+        &self,
+        text: &str,
+        fleet: &Fleet,
+        now: Wall,
+        mut load_zone: impl FnMut(&mut Maintenance),
+    ) -> Catalogue {
         let mut edits: Vec<Edit> =
-            lines.filter_map(|line| parse(line.as_bytes(), |cx| cx.entry()).ok()).collect();
-        // Build a list of timestamps: zero for the oldest known state of the fleet, then one per
-        // edit. Make them strictly increase, even if the clock was set back between edits.
-        let mut stamps = vec![Wall(0)];
-        for edit in &edits {
-            stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
-        }
+            parse_edits(text).rev().take_while(|edit| edit.until > self.stamp()).collect();
+        edits.reverse();
+        let stamps = stamps_of(&edits, self.stamp());
+        let mut changes = FleetState::new(fleet).undo_all(&edits, &stamps);
 
-        // Build `changes` by undoing the edits, newest first. Once it is reversed, `changes[0]`
-        // creates the oldest known state, and `changes[n]` holds the changes made by the nth edit.
-        let mut state = FleetState::new(fleet);
-        let mut changes: Vec<Vec<Change>> = Vec::new();
-        for (index, edit) in edits.iter().enumerate().rev() {
-            changes.push(state.undo(edit, &edits[..index], stamps[index + 1]));
+        let mut graft = Graft::new(self, take(&mut changes[0]));
+        let mut introductions = Vec::new();
+        for (changes, stamp) in changes.iter_mut().zip(&stamps) {
+            *changes = graft.translate(take(changes), *stamp, &mut introductions);
         }
-        changes.push(state.into_changes());
-        changes.reverse();
+        // The catalogue already has the windows from before the first edit.
+        let windows = window_lists(&mut edits, fleet, &mut load_zone);
+        let (current, next_id) = self.current_windows();
+        add_windows(current, next_id, &windows[1..], &mut changes);
+        // This entry is never pruned, so the edits can't appear to be missing again.
+        changes[edits.len()].push(Change::Started);
 
-        let mut current_windows = fleet.maintenance.clone();
-        let earlier_windows =
-            edits.iter_mut().flat_map(|edit| edit.maintenance.iter_mut().flatten());
-        for window in earlier_windows.chain(&mut current_windows) {
-            load_zone(window);
-        }
-        add_windows(&edits, &current_windows, &mut changes);
-
-        let clocks = [Wall(0)].into_iter().chain(edits.iter().map(|edit| edit.until));
-        let mut entries = Vec::new();
-        for ((changes, stamp), clock) in changes.into_iter().zip(stamps).zip(clocks) {
-            entries.extend(changes.into_iter().map(|change| entry::Entry { stamp, clock, change }));
-        }
-        Catalogue::build(entries, now)
+        let mut added = [introductions, entries_of(changes, &edits, &stamps)].concat();
+        added.sort_by_key(|entry| entry.stamp);
+        Catalogue::build([&self.entries[..], &added].concat(), now)
     }
 }
 
+fn parse_edits(text: &str) -> impl DoubleEndedIterator<Item = Edit> {
+    text.lines().filter_map(|line| parse(line.as_bytes(), |cx| cx.entry()).ok())
+}
+
+/// Returns `first`, followed by a timestamp for each edit. The timestamps strictly increase, even if
+/// the clock was set back between edits.
+fn stamps_of(edits: &[Edit], first: Wall) -> Vec<Wall> {
+    let mut stamps = vec![first];
+    for edit in edits {
+        stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
+    }
+    stamps
+}
+
+/// Dates the changes that [`FleetState::undo_all`] returned.
+fn entries_of(changes: Vec<Vec<Change>>, edits: &[Edit], stamps: &[Wall]) -> Vec<entry::Entry> {
+    let clocks = [stamps[0]].into_iter().chain(edits.iter().map(|edit| edit.until));
+    let mut entries = Vec::new();
+    for ((changes, &stamp), clock) in changes.into_iter().zip(stamps).zip(clocks) {
+        entries.extend(changes.into_iter().map(|change| entry::Entry { stamp, clock, change }));
+    }
+    entries
+}
+
+/// Returns each list of maintenance windows that the fleet has had, with the number of the edit that
+/// introduced it. The first list has the number zero.
+fn window_lists(
+    edits: &mut [Edit],
+    fleet: &Fleet,
+    load_zone: &mut impl FnMut(&mut Maintenance),
+) -> Vec<(usize, Vec<Maintenance>)> {
+    let mut lists = Vec::new();
+    let mut introduced_by = 0;
+    for (index, edit) in edits.iter_mut().enumerate() {
+        if let Some(windows) = edit.maintenance.take() {
+            lists.push((introduced_by, windows));
+            introduced_by = index + 1;
+        }
+    }
+    lists.push((introduced_by, fleet.maintenance.clone()));
+    for window in lists.iter_mut().flat_map(|(_, windows)| windows) {
+        load_zone(window);
+    }
+    lists
+}
+
 /// Appends to each edit's `changes` the maintenance windows that the edit added or removed.
-fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Change>]) {
-    let earlier = edits.iter().enumerate();
-    let earlier =
-        earlier.filter_map(|(index, edit)| Some((edit.maintenance.as_deref()?, index + 1)));
-    let mut numbered = Vec::new();
-    let mut next_id = 0;
-    let mut added_by_edit = 0;
-    for (windows, replaced_by_edit) in earlier.chain([(current, 0)]) {
-        numbered = diff_windows(numbered, windows, next_id, &mut changes[added_by_edit]);
-        next_id += windows.len() as u64;
-        added_by_edit = replaced_by_edit;
+/// `numbered` holds the windows that precede the first of the `lists`.
+fn add_windows<'w>(
+    mut numbered: Vec<(u64, &'w Maintenance)>,
+    mut next_id: u64,
+    lists: &'w [(usize, Vec<Maintenance>)],
+    changes: &mut [Vec<Change>],
+) {
+    for (edit, windows) in lists {
+        numbered = diff_windows(numbered, windows, next_id, &mut changes[*edit]);
+        next_id = next_id.saturating_add(windows.len() as u64);
     }
 }
 
@@ -185,6 +245,18 @@ impl<'f> FleetState<'f> {
     fn state_of(&mut self, target: &FleetTarget) -> TargetState {
         let traits = traits_of(target, |name| self.id_of(name));
         state_of(target, self.interner.intern(traits))
+    }
+
+    /// Undoes `edits`, newest first. The first item of the result creates the oldest known state,
+    /// and the nth item holds the changes that the nth edit made, except those to maintenance windows.
+    fn undo_all(mut self, edits: &[Edit], stamps: &[Wall]) -> Vec<Vec<Change>> {
+        let mut changes = Vec::new();
+        for (index, edit) in edits.iter().enumerate().rev() {
+            changes.push(self.undo(edit, &edits[..index], stamps[index + 1]));
+        }
+        changes.push(self.into_changes());
+        changes.reverse();
+        changes
     }
 
     /// Reverts `self` to the state before `edit`, and returns the changes that the edit made.

@@ -15,10 +15,14 @@
 
 mod build;
 mod entry;
+mod graft;
 mod identify;
 mod matcher;
 mod migrate;
+mod revisions;
+mod stored;
 mod target;
+mod terms;
 mod update;
 mod windows;
 
@@ -32,12 +36,16 @@ use crate::model::maintenance::{Pattern, Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Name, Versioned, Wall};
 use entry::{Entry, Membership};
+use revisions::Rewrite;
 use target::Version;
+use terms::TermsHistory;
 use windows::ListedWindow;
 
 pub(crate) use build::former_name;
 pub(crate) use entry::TargetId;
 pub(crate) use matcher::{AgentNames, Match, Matcher, Probing};
+pub(crate) use revisions::RevisionKind;
+pub(crate) use stored::CatalogueFiles;
 pub(crate) use target::CatalogueTarget;
 pub(crate) use windows::{MaintenancePeriod, Occurrences};
 
@@ -85,6 +93,9 @@ pub struct Catalogue {
     /// maps to the time at which the name was first reused, or to `NEVER`. Data under that name
     /// from before that time is hidden.
     forgotten_names: HashMap<Name, Wall>,
+    terms: TermsHistory,
+    /// The history that later edits have reassigned or hidden, in the order of those edits.
+    rewrites: Vec<Rewrite>,
 }
 
 impl PartialEq for Catalogue {
@@ -323,8 +334,11 @@ impl Catalogue {
     }
 
     /// Returns the periods in which this `version` of a target's configuration was in effect and
-    /// the target was assigned to `agent`.
+    /// the target was assigned to `agent`. A paused target is assigned to no agent.
     fn assigned_in(&self, version: &Version, agent: &AgentNames) -> Vec<Span> {
+        if version.state.traits.is_paused {
+            return Vec::new();
+        }
         let recorded = Span { from: self.started(), until: NEVER };
         let mut spans = Vec::new();
         self.visit_agents(version, |span, agents| {

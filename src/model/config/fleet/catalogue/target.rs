@@ -123,12 +123,29 @@ impl CatalogueTarget {
         &self.last_in(group).state.name
     }
 
+    /// Returns the last title that the target had while it was in `group`.
+    pub(crate) fn title_in(&self, group: Option<&Name>) -> Option<&str> {
+        self.last_in(group).state.traits.title.as_deref()
+    }
+
     /// Returns the tags that the target last had while it was in `group`, ignoring edits after
     /// `until`.
     pub fn tags_in(&self, group: Option<&Name>, until: Wall) -> &[Name] {
+        &self.version_in(group, until).state.traits.tags
+    }
+
+    /// Returns the target's last configuration in `group` that was introduced by `until`, or else
+    /// its first one there.
+    pub(super) fn version_in(&self, group: Option<&Name>, until: Wall) -> &Version {
         let in_group = || self.remembered().filter(|version| version.group.as_ref() == group);
         let version = in_group().rfind(|version| version.span.from <= until).or(in_group().next());
-        &version.unwrap_or(self.last_remembered()).state.traits.tags
+        version.unwrap_or(self.last_remembered())
+    }
+
+    /// Returns the periods in which the target was paused. The last one is endless if it still is.
+    pub(crate) fn paused(&self) -> Spans {
+        let paused = self.versions.iter().filter(|version| version.state.traits.is_paused);
+        Spans::new(paused.map(|version| version.span).collect())
     }
 
     /// Returns the address that was probed at the time `at`, and the expected state of its port.
@@ -201,6 +218,11 @@ impl CatalogueTarget {
         periods
     }
 
+    /// Returns whether `next` gives a group to a target that has never had one.
+    pub(super) fn is_first_group(&self, next: &Version) -> bool {
+        next.group.is_some() && self.versions.iter().all(|known| known.group.is_none())
+    }
+
     /// Appends a new version of the target's configuration, and ends the current version. If the
     /// target has never been in a group and now joins one, its earlier history is attributed to
     /// that group too.
@@ -208,7 +230,7 @@ impl CatalogueTarget {
         if let Some(last) = self.versions.last_mut() {
             last.span.until = last.span.until.min(version.span.from);
         }
-        if version.group.is_some() && self.versions.iter().all(|known| known.group.is_none()) {
+        if self.is_first_group(&version) {
             for known in &mut self.versions {
                 known.group.clone_from(&version.group);
             }

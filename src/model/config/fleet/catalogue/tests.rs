@@ -4,9 +4,12 @@
 use std::time::Duration;
 
 use super::*;
+use crate::base::json::Field;
+use crate::base::time_zone::Month;
+use crate::base::units::{format_utc, parse_utc};
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record, SkipReason};
-use crate::model::{Epoch, Rules};
+use crate::model::{Epoch, Rules, TargetGoal};
 use crate::sys::clock::simulated::SeededRng;
 
 const NOW: Wall = Wall(1_000_000);
@@ -38,7 +41,7 @@ fn fleet(text: &str) -> Fleet {
                 "agents" | "depends_on" => {
                     format!(r#","{key}":["{}"]"#, value.replace('+', "\",\""))
                 }
-                "down_after" => format!(r#","{key}":{value}"#),
+                "down_after" | "goal" | "paused" => format!(r#","{key}":{value}"#),
                 _ => format!(r#","{key}":"{value}""#),
             };
         }
@@ -53,9 +56,24 @@ fn fleet(text: &str) -> Fleet {
 
 /// Saves and loads a catalogue, as a restart does.
 fn reloaded(catalogue: &Catalogue, now: Wall) -> Arc<Catalogue> {
-    let (loaded, damaged) = Catalogue::parse(catalogue.to_text().as_bytes(), now, |_| {});
-    assert_eq!((&loaded, damaged), (catalogue, 0));
+    let loaded = load(&catalogue.to_files(), now);
+    assert_eq!(*loaded, *catalogue);
+    loaded
+}
+
+pub(crate) fn load(files: &CatalogueFiles<String>, now: Wall) -> Arc<Catalogue> {
+    let files =
+        CatalogueFiles { main: files.main.as_bytes(), supplement: files.supplement.as_bytes() };
+    let (loaded, damaged) = Catalogue::parse(files, now, |_| None);
+    assert_eq!(damaged, CatalogueFiles::default());
     Arc::new(loaded)
+}
+
+/// Parses `main` without a supplement, and returns the number of damaged lines.
+fn parse_main(main: &[u8]) -> (Catalogue, usize) {
+    let files = CatalogueFiles { main, supplement: &[] };
+    let (catalogue, damaged) = Catalogue::parse(files, NOW, |_| None);
+    (catalogue, damaged.main)
 }
 
 #[test]
@@ -72,8 +90,8 @@ fn targets_with_the_same_traits_keep_their_own_fields_when_loaded() {
     ]
     .concat();
     let text = valid.clone() + &line(u64::MAX, 4, "d:4", r#","group":"x""#);
-    let (loaded, damaged) = Catalogue::parse(text.as_bytes(), NOW, |_| {});
-    assert_eq!((loaded.to_text(), damaged), (valid, 1));
+    let (loaded, damaged) = parse_main(text.as_bytes());
+    assert_eq!((loaded.to_files().main, damaged), (valid, 1));
 }
 
 fn catalogue(fleets: &[&str]) -> Arc<Catalogue> {
@@ -382,7 +400,7 @@ fn migrate(edits: &[(u64, &str)], current: &str) -> Arc<Catalogue> {
     let migrated = Catalogue::migrate(&text, &fleet(current), Wall(9_000), |_| {});
     let count = migrated.entries.len();
     let catalogue = reloaded(&Arc::new(migrated).updated(&fleet(current), Wall(9_000)), NOW);
-    assert_eq!(catalogue.entries.len(), count + 1, "the migration must end at the current fleet");
+    assert_eq!(catalogue.entries.len(), count + 2, "the migration must end at the current fleet");
     catalogue
 }
 
@@ -437,10 +455,9 @@ fn the_migration_keeps_rules_groups_anchors_and_windows() {
     assert_eq!(catalogue.dependencies(a), [(&name("p"), until(2_000))]);
     assert_eq!(catalogue.anchors(&name("x")), [(until(1_000), vec![&name("p")])]);
     let periods = catalogue.occurrences(Span::ALL, 10).of(a);
-    assert_eq!(
-        periods,
-        [MaintenancePeriod { span: until(3_000), entered: Wall(0), exclude: true }]
-    );
+    let periods: Vec<_> =
+        periods.iter().map(|of| (of.span, of.entered, of.window.exclude)).collect();
+    assert_eq!(periods, [(until(3_000), Wall(0), true)]);
 }
 
 #[test]
@@ -449,7 +466,7 @@ fn any_damage_leaves_a_catalogue_that_can_describe_the_fleet() {
     let whole =
         catalogue(&["a 1 group=g, b 2 group=g", "b 2 group=h", "d 5 group=h", "d 5 was=b", last]);
     let text =
-        whole.forgetting(&["group:g".parse().unwrap()], &[name("pi")], Wall(6_000)).to_text();
+        whole.forgetting(&["group:g".parse().unwrap()], &[name("pi")], Wall(6_000)).to_files().main;
     let mut dice = SeededRng::new(1);
     for _ in 0..500 {
         let mut lines: Vec<Vec<u8>> = text.lines().map(Vec::from).collect();
@@ -464,10 +481,193 @@ fn any_damage_leaves_a_catalogue_that_can_describe_the_fleet() {
             }
         }
         let bytes = lines.join(&b'\n');
-        let (damaged, _) = Catalogue::parse(&bytes, NOW, |_| {});
+        let (damaged, _) = parse_main(&bytes);
         let repaired = Arc::new(damaged).updated(&fleet(last), NOW);
         let listed = ["a", "c"].map(|label| repaired.listed(&name(label)).is_some());
         assert_eq!(listed, [true; 2], "{}", String::from_utf8_lossy(&bytes));
         matches(&repaired, "+2@0 1500 2000000");
     }
+}
+
+#[test]
+fn a_paused_target_is_assigned_to_nobody_and_keeps_its_identity() {
+    let catalogue = catalogue(&["a 1", "a 1 paused=true", "b 1 paused=true", "b 1"]);
+    let target = catalogue.get(&name("b")).unwrap();
+    assert_eq!(Vec::from(target.paused()), [Span { from: Wall(2_000), until: Wall(4_000) }]);
+    assert!(target.lifetime().covers(Span { from: Wall(1_000), until: NOW }));
+    // An agent that is cut off keeps probing.
+    assert_eq!(matches(&catalogue, "+1@1000 1500 2500"), "b -");
+}
+
+#[test]
+fn the_goal_is_that_of_the_start_of_the_period_or_else_the_first_one() {
+    let fleet = |own: &str, of_group: &str| {
+        let goal =
+            if of_group.is_empty() { String::new() } else { format!(r#","goal":{of_group}"#) };
+        format!(r#"a 1 group=g {own};"groups":[{{"name":"g"{goal}}}]"#)
+    };
+    let renamed = fleet("", "5").replace("=g", "=h").replace("\"g\"", "\"h\"");
+    // The period begins at 2500 ms.
+    for (fleets, expected) in [
+        ([fleet("", "1"), fleet("", "2"), fleet("", "3")], Some("2")),
+        ([fleet("", "1"), fleet("", ""), fleet("", "")], None),
+        ([fleet("", "1"), fleet("", ""), fleet("", "3")], Some("3")),
+        ([fleet("", ""), fleet("", "2"), fleet("goal=false", "2")], Some("2")),
+        ([fleet("", ""), fleet("", ""), fleet("goal=false", "3")], Some("false")),
+        ([fleet("", "1"), fleet("goal=7", "1"), fleet("", "1")], Some("7")),
+        ([String::new(), fleet("", "2").replace("a 1", "b 2"), fleet("", "3")], Some("2")),
+        ([fleet("", "1"), fleet("", "2"), renamed], Some("2")),
+        ([fleet("", "1"), fleet("", "2"), String::new()], Some("2")),
+    ] {
+        let catalogue = catalogue(&fleets.each_ref().map(String::as_str));
+        let target = catalogue.get(&name("a")).unwrap();
+        let goal = catalogue.goal(target, target.group_at(NOW), Wall(2_500));
+        assert_eq!(goal.map(|goal| goal.json()).as_deref(), expected, "{fleets:?}");
+    }
+}
+
+#[test]
+fn a_month_ends_in_the_zone_of_its_time() {
+    const EAST: &str = r#"a 1 group=g;"groups":[{"name":"g","zone":"<+09>-9"}]"#;
+    const WEST: &str = r#"a 1 group=g;"zone":"<-05>5""#;
+    const UTC: &str = "a 1 group=g";
+    // Each case is the first fleet, which is loaded on 10 February, and one edit.
+    for (first, at, second, january, february) in [
+        (EAST, "2026-03-02T00:00Z", WEST, "01-31T15:00", "02-28T15:00"),
+        (UTC, "2026-03-02T00:00Z", EAST, "02-01T00:00", "03-01T00:00"),
+        (UTC, "2026-02-20T00:00Z", WEST, "02-01T00:00", "03-01T05:00"),
+        // The month is over in only one of the zones.
+        (EAST, "2026-02-28T20:00Z", WEST, "01-31T15:00", "02-28T15:00"),
+        (WEST, "2026-02-28T20:00Z", EAST, "02-01T05:00", "02-28T20:00"),
+        // A former customer's last month keeps its zone.
+        (EAST, "2026-02-20T00:00Z", "", "01-31T15:00", "02-28T15:00"),
+    ] {
+        let [began, at] = ["2026-02-10T00:00Z", at].map(|text| parse_utc(text).unwrap());
+        let catalogue = Arc::<Catalogue>::default().updated(&fleet(first), began);
+        let catalogue = reloaded(&catalogue.updated(&fleet(second), at), at);
+        let ends = ["2026-01", "2026-02"].map(|month| {
+            let (end, _) = catalogue.month_end(Some(&name("g")), Month::parse(month).unwrap());
+            format_utc(end)[5..16].to_string()
+        });
+        assert_eq!(ends, [january, february], "{first} {second}");
+    }
+}
+
+/// Returns the members of a fleet file for one window that covers `pattern` between two seconds of
+/// the first minute.
+fn window(pattern: &str, from: u64, to: u64, more: &str) -> String {
+    let [from, to] = [from, to].map(|second| format_utc(Wall(second * 1_000)));
+    format!(r#";"maintenance":[{{"targets":["{pattern}"],"from":"{from}","to":"{to}"{more}}}]"#)
+}
+
+#[test]
+fn a_window_keeps_its_latest_title_after_its_removal() {
+    let titled = |title| format!("a 1{}", window("a", 1, 9, &format!(r#","title":"{title}""#)));
+    let catalogue = catalogue(&[&titled("Updtes"), &titled("Updates"), "a 1"]);
+    let periods = catalogue.occurrences(Span::ALL, 10).of(catalogue.get(&name("a")).unwrap());
+    let found: Vec<_> = periods.iter().map(|of| (of.entered, of.window.title.as_deref())).collect();
+    assert_eq!(found, [(Wall(0), Some("Updates"))]);
+    assert!(!catalogue.pruned(NOW, NOW).unwrap().to_files().supplement.contains("Upd"));
+}
+
+#[test]
+fn only_edits_that_change_a_period_after_its_end_are_revisions() {
+    use RevisionKind::*;
+    const BOTH: &str = "a 1 group=g, b 2 group=h";
+    let with = |targets: &str, pattern, from, to| {
+        format!("{targets}{}", window(pattern, from, to, r#","exclude":true"#))
+    };
+    let goal = format!(r#"{BOTH};"groups":[{{"name":"g","goal":99}}]"#);
+    // The period is the second between the first two fleets. The group `h` is never affected.
+    for (fleets, expected) in [
+        (vec!["a 1, b 2 group=h", BOTH], vec![(2_000, FirstGroup)]),
+        (vec!["b 2 group=h", "a 1, b 2 group=h", BOTH], vec![]),
+        (vec![BOTH, "c 1 group=g down_after=9 paused=true, b 2 group=h", "b 2 group=h"], vec![]),
+        (vec![BOTH, "a 1 group=h, b 2 group=h"], vec![]),
+        (vec!["a 1 group=f, b 2 group=h", BOTH], vec![(2_000, GroupRenamed)]),
+        (
+            vec![BOTH, "c 3 group=g, b 2 group=h", "c 3 group=g was=a, b 2 group=h"],
+            vec![(3_000, Merged)],
+        ),
+        (vec![BOTH, &goal, &goal.replace("99", "5")], vec![(2_000, FirstGoal)]),
+        (vec![&goal, &goal.replace("99", "5")], vec![]),
+        (vec![BOTH, &with(BOTH, "a", 1, 9), BOTH], vec![(2_000, Maintenance)]),
+        (vec![BOTH, &with(BOTH, "a", 2, 9)], vec![]),
+        (
+            vec![BOTH, &with(BOTH, "a", 1, 9), &with(BOTH, "a", 5, 9)],
+            vec![(2_000, Maintenance), (3_000, Maintenance)],
+        ),
+        // A rename replaces the window, but covers the same time.
+        (vec![&with(BOTH, "a", 1, 9), &with("c 1 group=g, b 2 group=h", "c", 1, 9)], vec![]),
+    ] {
+        let catalogue = catalogue(&fleets);
+        assert_eq!(revisions(&catalogue, "g"), expected, "{fleets:?}");
+        assert_eq!(revisions(&catalogue, "h"), [], "{fleets:?}");
+    }
+
+    let removed = catalogue(&["a 1 group=g, b 2 group=h, c 3 group=i depends_on=a", ""]);
+    let forgotten = removed.forgetting(&["a".parse().unwrap()], &[], NOW);
+    let found = ["g", "h", "i"].map(|group| revisions(&forgotten, group));
+    assert_eq!(found, [vec![(NOW.0, Forgotten)], vec![], vec![(NOW.0, Forgotten)]]);
+}
+
+fn revisions(catalogue: &Catalogue, group: &str) -> Vec<(u64, RevisionKind)> {
+    let period = Span { from: Wall(1_000), until: Wall(2_000) };
+    let revisions = catalogue.revisions(period, &Selection::of_group(&name(group)));
+    revisions.into_keys().map(|(at, kind)| (at.0, kind)).collect()
+}
+
+#[test]
+fn what_the_previous_release_drops_from_the_main_file_is_restored() {
+    let edits = [
+        r#"a 1 group=g paused=true title=T goal=5;"groups":[{"name":"g","goal":99,"zone":"<+09>-9"}]"#,
+        &format!("a 1 group=g{}", window("a", 1, 9, r#","title":"Updates""#)),
+        "b 1 group=g, c 2",
+    ];
+    let mut files = catalogue(&edits[..2]).to_files();
+    assert!(!files.main.contains("terms") && !files.main.contains("window title"));
+
+    // The previous release records the last edit, and saves only the keys that it knows.
+    let expected = catalogue(&edits);
+    files.main = expected.to_files().main.replace(r#","paused":true,"goal":5,"title":"T""#, "");
+    assert_ne!(files.main, expected.to_files().main);
+    let restored = load(&files, NOW);
+    assert_eq!(restored, expected);
+    let target = restored.get(&name("b")).unwrap();
+    assert_eq!(
+        restored.goal(target, Some(&name("g")), Wall(0)),
+        Some(TargetGoal::Own("5".parse().unwrap()))
+    );
+}
+
+#[test]
+fn edits_of_release_0_2_after_a_rollback_are_added_once() {
+    let before = catalogue(&["a 1 group=g agents=x, b 2 group=h, c 3, d 4"]);
+    let maintenance = window("a", 2, 5, r#","exclude":true"#).replace(';', "");
+    let edits = [
+        // This edit is from before the first upgrade.
+        r#"{"until":500,"targets":[{"name":"b","address":"h:9"}]}"#,
+        r#"{"until":2000,"maintenance":[],"targets":[{"name":"c","address":"h:3"}]}"#,
+        &format!(r#"{{"until":3000,{maintenance},"targets":[{{"name":"a","address":"h:1","group":"g"}}]}}"#),
+        r#"{"until":4000,"targets":[{"name":"d","address":"h:4"},{"name":"n","address":"h:5","down_after":7}],"renamed":[{"was":"d","is":"e"}]}"#,
+    ]
+    .join("\n");
+    let current = fleet("a 1 group=h agents=x, b 2 group=h, e 4, n 5, later 6");
+    assert!(before.lacks(&edits));
+    let caught_up = Arc::new(before.caught_up(&edits, &current, Wall(9_000), |_| {}));
+    assert!(!caught_up.lacks(&edits));
+    let after = reloaded(&caught_up.updated(&current, Wall(9_000)), NOW);
+
+    let [a, c, e, n, later] =
+        ["a", "c", "e", "n", "later"].map(|label| after.get(&name(label)).unwrap());
+    assert_eq!([2_500, 3_500].map(|at| a.group_at(Wall(at)).unwrap().as_str()), ["g", "h"]);
+    assert_eq!(Vec::from_iter(after.candidate_agents(a)), [&name("x")]);
+    let periods = after.occurrences(Span::ALL, 10).of(a);
+    let periods: Vec<Span> = periods.iter().map(|period| period.span).collect();
+    assert_eq!(periods, [Span { from: Wall(2_000), until: Wall(3_000) }]);
+    assert_eq!(c.removed(), Some(Wall(2_000)));
+    assert_eq!(e.id, before.get(&name("d")).unwrap().id);
+    assert_eq!([3_500, 4_500].map(|at| n.rules.at(Wall(at)).down_after), [7, 3]);
+    assert_eq!(later.added(), Wall(9_000));
+    assert_eq!(after.targets().count(), 6);
 }

@@ -1,7 +1,7 @@
 //! Appends catalogue entries when the fleet is edited or data is removed, and drops obsolete
 //! entries.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::build::{dates, just_after};
@@ -21,12 +21,13 @@ pub(super) type Ids<'f> = HashMap<&'f Name, TargetId>;
 /// The target, agent or other item that a catalogue entry describes. A later entry about the same
 /// item supersedes an earlier one.
 #[derive(PartialEq, Eq, Hash)]
-enum Subject<'e> {
+pub(super) enum Subject<'e> {
     Target(TargetId),
     Defaults,
     Group(&'e Name),
     Agent(&'e Name),
     Window(u64),
+    WindowTitle(u64),
 }
 
 impl Catalogue {
@@ -51,10 +52,11 @@ impl Catalogue {
         if self.defaults.last().map(|(_, existing)| *existing).unwrap_or_default() != defaults {
             changes.push(Change::Defaults(Box::new(defaults)));
         }
-        self.diff_groups(fleet, &identities, &mut changes);
+        let renamed = self.diff_groups(fleet, &identities, &mut changes);
         self.diff_targets(fleet, &identities, &ids, &mut changes);
         self.diff_agents(fleet, &ids, &mut changes);
         self.diff_windows(fleet, &mut changes);
+        self.terms.diff(fleet, &renamed, &mut changes);
 
         if changes.is_empty() && !self.is_misdated(now) && !self.has_early_clock(now) {
             return Arc::clone(self);
@@ -92,8 +94,14 @@ impl Catalogue {
     }
 
     /// Appends a change for each group that `fleet` renames, and for each group whose list of
-    /// agents differs from the catalogue's.
-    fn diff_groups(&self, fleet: &Fleet, identities: &Identities<'_>, changes: &mut Vec<Change>) {
+    /// agents differs from the catalogue's. Returns the old name of each renamed group, by its new
+    /// name.
+    fn diff_groups(
+        &self,
+        fleet: &Fleet,
+        identities: &Identities<'_>,
+        changes: &mut Vec<Change>,
+    ) -> BTreeMap<Name, Name> {
         let mut moves = Vec::new();
         for (target, existing) in fleet.targets.iter().zip(&identities.known) {
             let Some(existing) = existing.filter(|existing| existing.is_listed()) else { continue };
@@ -105,7 +113,7 @@ impl Catalogue {
         }
         let renamed =
             renamed_groups(&moves, |old| !has_group(fleet, old), |new| !self.has_group(new));
-        for (from, to) in renamed {
+        for &(from, to) in &renamed {
             changes.push(Change::GroupRenamed { from: from.clone(), to: to.clone() });
         }
 
@@ -119,6 +127,7 @@ impl Catalogue {
                 changes.push(Change::Group(name.clone(), agents.to_vec()));
             }
         }
+        renamed.into_iter().map(|(from, to)| (to.clone(), from.clone())).collect()
     }
 
     fn current_members(&self, group: &Name) -> &[Name] {
@@ -128,7 +137,7 @@ impl Catalogue {
 
     /// Returns whether `group` currently has agents or has ever had a target. Targets whose data
     /// was hidden by `remove --with-data` are ignored.
-    fn has_group(&self, group: &Name) -> bool {
+    pub(super) fn has_group(&self, group: &Name) -> bool {
         !self.current_members(group).is_empty() || self.group_names().contains(group)
     }
 
@@ -186,8 +195,15 @@ impl Catalogue {
                 unmatched.insert(name, membership);
             }
         }
+        let paused: HashSet<&Name> = fleet
+            .targets
+            .iter()
+            .filter(|target| target.paused)
+            .map(|target| &target.name)
+            .collect();
         for agent in &fleet.agents {
-            let anchors = agent.anchors.iter().filter_map(|anchor| ids.get(anchor));
+            let anchors = agent.anchors.iter().filter(|anchor| !paused.contains(anchor));
+            let anchors = anchors.filter_map(|anchor| ids.get(anchor));
             let membership = Membership {
                 anchors: anchors.copied().collect(),
                 is_implied: agent.is_implied,
@@ -202,11 +218,22 @@ impl Catalogue {
         }
     }
 
-    fn diff_windows(&self, fleet: &Fleet, changes: &mut Vec<Change>) {
+    /// Returns the windows that are in the fleet, with their IDs, and the ID for the next new one.
+    pub(super) fn current_windows(&self) -> (Vec<(u64, &Maintenance)>, u64) {
         let current = self.windows.iter().filter(|(_, known)| known.listed.until == NEVER);
         let current = current.map(|(number, known)| (*number, &*known.window)).collect();
         let next = self.windows.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
-        diff_windows(current, &fleet.maintenance, next, changes);
+        (current, next)
+    }
+
+    fn diff_windows(&self, fleet: &Fleet, changes: &mut Vec<Change>) {
+        let (current, next) = self.current_windows();
+        for (number, window) in diff_windows(current, &fleet.maintenance, next, changes) {
+            let recorded = self.windows.get(&number).and_then(|known| known.window.title.as_ref());
+            if recorded != window.title.as_ref() {
+                changes.push(Change::WindowTitle(number, window.title.clone()));
+            }
+        }
     }
 
     /// Returns a copy of the catalogue in which the following are hidden:
@@ -248,6 +275,11 @@ impl Catalogue {
             // Keep only the newest of the old entries about each item (such as a target or an
             // agent). Drop that entry too if it records the item's removal.
             let is_needed = match subject(&entry.change) {
+                Some((Subject::WindowTitle(number), _))
+                    if superseded.contains(&Subject::Window(number)) =>
+                {
+                    false
+                }
                 Some((subject, exists)) => superseded.insert(subject) && exists,
                 None => true,
             };
@@ -294,7 +326,7 @@ impl Catalogue {
 
 /// Returns the target, group or other item that `change` applies to, and whether that item exists
 /// afterwards. Returns `None` if no later change can supersede `change`.
-fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
+pub(super) fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     Some(match change {
         Change::Target(id, _) => (Subject::Target(*id), true),
         Change::Removed(id) | Change::ForgottenTarget(id) | Change::Merged { earlier: id, .. } => {
@@ -306,7 +338,9 @@ fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
         Change::AgentLeft(name) => (Subject::Agent(name), false),
         Change::Window(number, _) => (Subject::Window(*number), true),
         Change::WindowDeleted(number) => (Subject::Window(*number), false),
+        Change::WindowTitle(number, title) => (Subject::WindowTitle(*number), title.is_some()),
         Change::Started
+        | Change::Terms(..)
         | Change::GroupRenamed { .. }
         | Change::ForgottenGroup(_)
         | Change::ForgottenName(_) => return None,
@@ -330,7 +364,7 @@ pub(super) fn diff_windows<'w>(
             numbered.push((current.remove(index).0, window));
             continue;
         }
-        let stored = Maintenance { comment: None, ..window.clone() };
+        let stored = Maintenance { comment: None, title: None, ..window.clone() };
         changes.push(Change::Window(next_id, Arc::new(stored)));
         numbered.push((next_id, window));
         next_id = next_id.saturating_add(1);
@@ -371,5 +405,8 @@ pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<Ta
         depends_on: target.depends_on.iter().filter_map(id_of).collect(),
         tags: target.tags.clone(),
         was: target.was.clone(),
+        title: target.title.as_deref().map(Box::from),
+        goal: target.goal,
+        is_paused: target.paused,
     }
 }
