@@ -1,5 +1,5 @@
-//! The record format. A record is one line of JSON, and has the same bytes in the agent's spool, on
-//! the wire and in the manager's history.
+//! The record format. A record is one line of JSON, and has the same bytes in the agent's spool
+//! and in the manager's history.
 //!
 //! A record covers the sequence numbers `first..=seq`. Only gaps and summaries cover more than one.
 //! A line begins with `{"seq":N,`, followed by `"first":N,` for a gap or summary, so the range can

@@ -4,6 +4,7 @@
 //! responder. An unauthenticated peer is limited to [`HELLO_BYTES_MAX`] bytes and
 //! [`HANDSHAKE_TIMEOUT_S`] seconds.
 
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind::TimedOut, Write};
 use std::net::{IpAddr, Shutdown, TcpStream};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use crate::model::config::Capabilities;
 use crate::model::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
 use crate::net::dial::{DialResult, dial_once};
+use crate::net::link::protocol::compact::{Compactor, Expander};
 use crate::net::link::protocol::encryption::{CipherState, sealed_len};
 use crate::net::link::protocol::handshake::{Opening, Refusal, Secrets, Side, read_opening};
 use crate::net::link::protocol::{
@@ -55,11 +57,13 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Turns off encryption, for a connection whose two ends are in the same process. Both ends must
-    /// call this directly after the handshake.
+    /// Turns off encryption and the compact form, for a connection whose two ends are in the same
+    /// process. Both ends must call this directly after the handshake.
     pub(crate) fn in_process(mut self) -> Channel {
         self.reader.opener = None;
+        self.reader.expander = None;
         self.writer.sealer = None;
+        self.writer.compactor = None;
         self
     }
 
@@ -80,6 +84,10 @@ pub struct ChannelReader {
     /// encrypted.
     opener: Option<CipherState>,
     plain: Vec<u8>,
+    /// Restores compact lines, if the peer is an agent and the connection is encrypted.
+    expander: Option<Box<Expander>>,
+    /// The remaining lines of the last compact one.
+    expanded: VecDeque<String>,
     /// Whether the stream has ended in an orderly way, as opposed to a reset or a timeout.
     pub(crate) is_closed: bool,
 }
@@ -95,6 +103,22 @@ impl ChannelReader {
     /// Fails if the connection is closed or idle for too long, or if a line cannot be decrypted.
     /// The channel must not be read again after an error.
     pub fn wait(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
+        if self.expanded.is_empty() {
+            if !self.receive(until, peer)? {
+                return Ok(false);
+            }
+            if let Some(expander) = &mut self.expander {
+                expander.expand(&self.plain, &mut self.expanded)?;
+            }
+        }
+        if let Some(line) = self.expanded.pop_front() {
+            self.plain = line.into_bytes();
+        }
+        Ok(true)
+    }
+
+    /// Like [`ChannelReader::wait`], but leaves a compact line as it is.
+    fn receive(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
         let idle_timeout = Duration::from_secs(IDLE_TIMEOUT_S);
         self.stream().deadline = until.min(self.stream().last_received.after(idle_timeout));
         match self.lines.read_line() {
@@ -126,7 +150,7 @@ impl ChannelReader {
 
     /// Returns whether a complete line is already buffered.
     pub fn ready(&self) -> bool {
-        self.lines.has_buffered_line()
+        !self.expanded.is_empty() || self.lines.has_buffered_line()
     }
 
     pub fn stream(&mut self) -> &mut TimedStream {
@@ -139,6 +163,8 @@ pub struct ChannelWriter {
     pub stream: TcpStream,
     /// The cipher state for outgoing lines, or `None` if the connection is not encrypted.
     sealer: Option<CipherState>,
+    /// Shortens outgoing lines, if the peer is a manager that can restore them.
+    compactor: Option<Box<Compactor>>,
 }
 
 impl ChannelWriter {
@@ -147,6 +173,8 @@ impl ChannelWriter {
         let Some(sealer) = &mut self.sealer else {
             return self.stream.write_all(lines).map_err(normalize_timeout);
         };
+        let compact = self.compactor.as_mut().map(|compactor| compactor.compact(lines));
+        let lines = compact.as_deref().unwrap_or(lines);
         let mut sealed = Vec::new();
         let mut lines = lines.split_inclusive(|b| *b == b'\n').peekable();
         while let Some(line) = lines.next() {
@@ -398,7 +426,9 @@ impl Handshake {
 
     fn send_hello(&mut self, me: &LocalEndpoint<'_>, key: Option<&Key>) -> Result<(), Error> {
         self.secrets().own_addr = self.lines.source().local();
-        let line = self.secrets().introduce(&me.hello(key), me.identity);
+        let hello = self.secrets().prove(&me.hello(key), me.identity);
+        let line =
+            Message::Hello(ProvenHello { compact: me.role == Role::Manager, ..hello }).line();
         self.asked = clock::mono();
         self.send(&line)
     }
@@ -435,6 +465,8 @@ impl Handshake {
         self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
         let Secrets { opener, sealer, session_secret, .. } =
             self.secrets.expect("the openings have been exchanged");
+        let is_agent = peer.hello.role == Role::Agent;
+        let compactor = (peer.compact && !is_agent).then(Box::default);
         Ok(Channel {
             peer: peer.hello,
             capabilities: peer.capabilities,
@@ -447,9 +479,11 @@ impl Handshake {
                 lines: self.lines,
                 opener: Some(opener),
                 plain: Vec::new(),
+                expander: is_agent.then(Box::default),
+                expanded: VecDeque::new(),
                 is_closed: false,
             },
-            writer: ChannelWriter { stream, sealer: Some(sealer) },
+            writer: ChannelWriter { stream, sealer: Some(sealer), compactor },
         })
     }
 }

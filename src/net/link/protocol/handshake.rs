@@ -167,17 +167,22 @@ impl Secrets {
     /// Returns this side's `hello` message as a line, including proof that this side owns its ID.
     /// The caller must encrypt the line.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
+        Message::Hello(self.prove(hello, identity)).line()
+    }
+
+    /// Adds the proof that this side owns its ID to `hello`.
+    pub(crate) fn prove(&self, hello: &Hello, identity: &Identity) -> ProvenHello {
         let shared = identity.shared_secret(&self.their_public);
-        let introduction = ProvenHello {
+        ProvenHello {
             hello: hello.clone(),
             capabilities: (hello.role == Role::Agent).then(Capabilities::default),
             addr: if hello.role == Role::Agent { self.own_addr } else { None },
+            compact: false,
             public: identity.public(),
             // `shared` is `None` only if the peer's public key is invalid. `Opening::agree` has
             // already rejected such a key, so the default is never used.
             proof: self.proof(shared.unwrap_or_default(), self.opening.side),
-        };
-        Message::Hello(introduction).line()
+        }
     }
 
     /// Parses the peer's decrypted hello, and verifies its ID, role and name.

@@ -1,10 +1,11 @@
 //! The messages that a manager and an agent exchange.
 //!
 //! Each message is a JSON object on one line, with `"msg"` as its first key. Records are sent
-//! exactly as they are stored in the journal, and are recognised by their `{"seq":` prefix. Unknown
-//! keys are ignored, but an unknown message ends the session. `docs/inside/protocol.md` specifies
-//! the protocol.
+//! as they are stored in the journal, and are recognised by their `{"seq":` prefix, unless the
+//! channel puts them into the `compact` form. Unknown keys are ignored, but an unknown message ends
+//! the session. `docs/inside/protocol.md` specifies the protocol.
 
+pub(crate) mod compact;
 pub mod encryption;
 pub mod flow_control;
 pub mod handshake;
@@ -107,6 +108,8 @@ pub struct ProvenHello {
     /// The local IP address of the agent's end of the connection, which lets the manager detect
     /// NAT. Managers and older agents do not send this field.
     pub(crate) addr: Option<IpAddr>,
+    /// Whether the sender is a manager that reads the [`compact`] form.
+    pub(crate) compact: bool,
     /// The sender's long-term X25519 public key, from which its ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],
@@ -335,13 +338,16 @@ impl Message {
     fn write(&self, object: &mut Object<'_>) {
         match self {
             Message::Open(open) => object.str("msg", "open").flatten(open),
-            Message::Hello(ProvenHello { hello, capabilities, addr, public, proof }) => object
-                .str("msg", "hello")
-                .flatten(hello)
-                .field("capabilities", capabilities)
-                .field("addr", &addr.map(|addr| addr.to_string()))
-                .field("public", public)
-                .field("proof", proof),
+            Message::Hello(ProvenHello { hello, capabilities, addr, compact, public, proof }) => {
+                object
+                    .str("msg", "hello")
+                    .flatten(hello)
+                    .field("capabilities", capabilities)
+                    .field("addr", &addr.map(|addr| addr.to_string()))
+                    .field("compact", &compact.then_some(true))
+                    .field("public", public)
+                    .field("proof", proof)
+            }
             Message::Beat { at, status } => {
                 object.str("msg", "beat").field("at", at);
                 if let Some(status) = status {

@@ -34,6 +34,7 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
             hello: Hello::read(value)?,
             capabilities: value.field("capabilities")?,
             addr: value.field::<Option<String>>("addr")?.and_then(|text| text.parse().ok()),
+            compact: value.field::<Option<bool>>("compact")?.unwrap_or(false),
             public: value.field("public")?,
             proof: value.field("proof")?,
         }),

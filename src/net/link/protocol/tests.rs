@@ -16,6 +16,7 @@ fn every_message() -> Vec<Message> {
         Message::Hello(ProvenHello {
             addr: Some([192, 168, 1, 6].into()),
             capabilities: Some(Capabilities::default()),
+            compact: role == Role::Manager,
             hello: Hello {
                 role,
                 id: Id(1),
