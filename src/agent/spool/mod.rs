@@ -38,7 +38,8 @@ use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
-/// Default for the maximum delay between creating a record and writing it.
+/// Maximum delay between creating a record and writing it. A longer [`SpoolOptions::flush`] applies
+/// only to routine results.
 pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
 /// Maximum delay between writing a record and starting its sync.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
@@ -57,7 +58,7 @@ pub const LIMIT_MIN: u64 = 256 * 1024;
 pub struct SpoolOptions {
     /// Maximum size of all segments, in bytes.
     pub limit: u64,
-    /// Maximum delay between creating a record and writing it.
+    /// Maximum delay between creating a routine result and writing it.
     pub flush: Duration,
     /// Maximum delay between writing a successful probe result and syncing it to disk. Urgent
     /// records are synced sooner.
@@ -155,7 +156,13 @@ impl Spool {
 
     /// Queues a record and returns its sequence number. Never waits for the disk.
     pub fn push(&self, at: Wall, body: &Body) -> u64 {
-        let (seq, is_due) = lock(&self.queue).push(at, body);
+        self.push_within(at, body, FLUSH_DEFAULT)
+    }
+
+    /// Like [`Spool::push`], for a record that may wait for `patience` if the flush delay is that long.
+    pub(crate) fn push_within(&self, at: Wall, body: &Body, patience: Duration) -> u64 {
+        let delay = patience.max(FLUSH_DEFAULT).min(self.options.flush);
+        let (seq, is_due) = lock(&self.queue).push(at, body, clock::mono().after(delay));
         if is_due {
             self.wake_writer.notify_one();
         }
@@ -289,7 +296,7 @@ impl Spool {
     /// The writer thread's main loop.
     fn run_writer(&self) {
         loop {
-            self.wait(&self.wake_writer, |queue| queue.write_at(self.options.flush));
+            self.wait(&self.wake_writer, Queue::write_at);
             self.write();
         }
     }

@@ -4,8 +4,6 @@
 //! manager has acknowledged it. While the disk is failing, records are sent directly from the
 //! queue.
 
-use std::time::Duration;
-
 use super::RETRY_EVERY;
 use crate::model::record::{self, Body, GapReason, SeqSpan};
 use crate::model::{Mono, Wall};
@@ -27,8 +25,8 @@ pub struct Queue {
     pub count: usize,
     /// The length of the prefix of `lines` that has been written to a file.
     written_bytes: usize,
-    /// When the oldest unwritten record was queued.
-    oldest_unwritten_at: Mono,
+    /// The earliest of the deadlines by which the unwritten records must be written.
+    write_by: Mono,
     /// The last sequence number assigned.
     pub last: u64,
     /// The sequence number of the last record written to a file.
@@ -57,9 +55,10 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Queues a record. Returns its sequence number, and whether the writer must be woken. If the
-    /// queue is full, the record is dropped, but still uses up a sequence number.
-    pub fn push(&mut self, at: Wall, body: &Body) -> (u64, bool) {
+    /// Queues a record that must be written by `deadline`. Returns its sequence number, and whether
+    /// the writer must be woken. If the queue is full, the record is dropped, but still uses up a
+    /// sequence number.
+    pub fn push(&mut self, at: Wall, body: &Body, deadline: Mono) -> (u64, bool) {
         self.last += 1;
         let span = SeqSpan { first: self.last, seq: self.last };
         if self.count >= QUEUE_MAX {
@@ -68,16 +67,14 @@ impl Queue {
             self.dropped += 1;
             return (self.last, false);
         }
-        let unwritten_before = self.unwritten_bytes();
-        self.write(span, at, body);
-        let has_filled_batch =
-            unwritten_before < BATCH_BYTES && self.unwritten_bytes() >= BATCH_BYTES;
-        (self.last, unwritten_before == 0 || has_filled_batch)
+        let write_at_before = self.write_at();
+        self.write(span, at, body, deadline);
+        (self.last, self.write_at() != write_at_before)
     }
 
-    fn write(&mut self, span: SeqSpan, at: Wall, body: &Body) {
-        if self.unwritten_bytes() == 0 {
-            self.oldest_unwritten_at = clock::mono();
+    fn write(&mut self, span: SeqSpan, at: Wall, body: &Body, deadline: Mono) {
+        if self.unwritten_bytes() == 0 || deadline < self.write_by {
+            self.write_by = deadline;
         }
         record::write_line(&mut self.lines, span, at, body);
         self.is_urgent |= !matches!(body, Body::Result(sample) if sample.ok());
@@ -88,14 +85,13 @@ impl Queue {
         self.lines.len() - self.written_bytes
     }
 
-    /// Returns when the next write is due: at most `flush` after the oldest unwritten record was
-    /// queued.
-    pub fn write_at(&self, flush: Duration) -> Option<Mono> {
+    /// Returns when the next write is due.
+    pub fn write_at(&self) -> Option<Mono> {
         match self.unwritten_bytes() {
             _ if self.disk_error.is_some() => Some(self.retry_at),
             0 => None,
-            BATCH_BYTES.. => Some(self.oldest_unwritten_at),
-            _ => Some(self.oldest_unwritten_at.after(flush)),
+            BATCH_BYTES.. => Some(Mono(0)),
+            _ => Some(self.write_by),
         }
     }
 
@@ -172,7 +168,12 @@ impl Queue {
     /// Writes a gap record in place of the records that were dropped while the queue was full.
     fn end_overflow(&mut self) {
         if let Some((span, at)) = self.overflow.take() {
-            self.write(span, at, &Body::Gap { first: span.first, why: GapReason::Disk });
+            self.write(
+                span,
+                at,
+                &Body::Gap { first: span.first, why: GapReason::Disk },
+                clock::mono(),
+            );
         }
     }
 }

@@ -33,7 +33,7 @@ impl Spool {
     /// When one of its threads would have something to do.
     pub fn due(&self) -> Option<Mono> {
         let (threads, queue) = (lock(&self.threads), lock(&self.queue));
-        let write_at = queue.write_at(self.options.flush);
+        let write_at = queue.write_at();
         let sync_at = if threads.syncing.is_some() { Some(Mono(0)) } else { queue.sync_at };
         let write_at = write_at.map(|at| at.max(threads.writer_until));
         write_at.into_iter().chain(sync_at.map(|at| at.max(threads.syncer_until))).min()
@@ -53,7 +53,7 @@ impl Spool {
             }
             threads.syncer_until = now.after(disk::took());
         }
-        let write_at = lock(&self.queue).write_at(self.options.flush);
+        let write_at = lock(&self.queue).write_at();
         if write_at.is_some_and(|at| at.max(threads.writer_until) <= now) {
             self.write();
             threads.writer_until = now.after(disk::took());
@@ -174,18 +174,40 @@ fn records_that_overflow_while_the_disk_is_full_become_one_gap() {
 
 #[test]
 fn a_full_batch_is_written_before_the_flush_time() {
-    let rig = Rig::flushing(64 << 20, Duration::from_secs(3600));
+    const FLUSH: Duration = Duration::from_secs(3600);
+    let rig = Rig::flushing(64 << 20, FLUSH);
     let mut line = String::new();
     let span = SeqSpan { first: 1, seq: 1 };
     record::write_line(&mut line, span, Wall(1), &ended());
     // Later lines are never shorter.
     let enough = queue::BATCH_BYTES / line.len() + 1;
-    rig.push(enough as u64 / 2);
-    rig.pass(MS);
-    assert_eq!(rig.written(), 0);
-    rig.push(enough as u64);
-    rig.pass(MS);
-    assert!(rig.written() > 0);
+    for (count, is_written) in [(enough / 2, false), (enough, true)] {
+        for _ in 0..count {
+            rig.spool.push_within(Wall(1), &ended(), FLUSH);
+        }
+        rig.pass(MS);
+        assert_eq!(rig.written() > 0, is_written);
+    }
+}
+
+#[test]
+fn only_records_with_patience_wait_for_a_long_flush_delay() {
+    const FLUSH: Duration = Duration::from_secs(10);
+    let rig = Rig::flushing(64 << 20, FLUSH);
+    for (patience, delay) in [(FLUSH * 6, FLUSH), (FLUSH / 2, FLUSH / 2), (MS, FLUSH_DEFAULT)] {
+        let seq = rig.spool.push_within(Wall(1), &ended(), patience);
+        rig.pass(delay - MS);
+        assert_eq!(rig.written(), seq - 1, "{patience:?}");
+        rig.pass(MS);
+        assert_eq!(rig.written(), seq, "{patience:?}");
+    }
+
+    // Any other record takes the waiting ones with it.
+    rig.spool.push_within(Wall(1), &ended(), FLUSH);
+    rig.pass(FLUSH / 2);
+    rig.push(1);
+    rig.pass(FLUSH_DEFAULT);
+    assert_eq!(rig.written(), 5);
 }
 
 #[test]
