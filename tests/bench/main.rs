@@ -13,6 +13,7 @@ mod parts;
 mod support;
 mod table;
 mod tcp;
+mod traffic;
 mod web;
 
 use support::Dir;
@@ -20,11 +21,12 @@ use table::Table;
 
 type Measure = fn(&Dir, &mut Table);
 
-const PARTS: [(&str, Measure); 19] = [
+const PARTS: [(&str, Measure); 20] = [
     ("tcp", tcp::tcp),
     ("http", http::http),
     ("dns", kinds::dns),
     ("ping", kinds::ping),
+    ("traffic", traffic::traffic),
     ("paced", agent::paced),
     ("dark", agent::dark),
     ("flat", agent::flat),
