@@ -103,6 +103,30 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Skips an item or a member's value in a text that has already been validated, which is
+    /// several times faster than [`Reader::skip`].
+    pub(super) fn skip_validated(&mut self) {
+        let bytes = self.text.as_bytes();
+        let mut pos = self.pos;
+        let mut depth = 0_usize;
+        while let Some(byte) = bytes.get(pos) {
+            match byte {
+                b'"' => {
+                    pos += 1;
+                    while let Some(byte) = bytes.get(pos).filter(|byte| **byte != b'"') {
+                        pos += if *byte == b'\\' { 2 } else { 1 };
+                    }
+                }
+                b',' | b']' | b'}' if depth == 0 => break,
+                b'[' | b'{' => depth += 1,
+                b']' | b'}' => depth -= 1,
+                _ => {}
+            }
+            pos += 1;
+        }
+        self.pos = pos;
+    }
+
     /// Reads a scalar value. For an array or object, returns its kind and consumes nothing.
     pub fn kind(&mut self) -> Result<Kind<'a>> {
         match self.peek() {
@@ -141,7 +165,11 @@ impl<'a> Reader<'a> {
             let Some(len) = rest.bytes().position(is_special) else {
                 return Err(SyntaxError { at: open, text: "unterminated string".into() });
             };
-            string += &rest[..len];
+            if self.pos == open + 1 {
+                string = Cow::Borrowed(&rest[..len]);
+            } else {
+                string.to_mut().push_str(&rest[..len]);
+            }
             self.pos += len;
             match self.peek() {
                 Some(b'"') => break,
@@ -199,7 +227,14 @@ impl<'a> Reader<'a> {
     fn number(&mut self) -> Result<&'a str> {
         let start = self.pos;
         let rest = &self.text[start..];
-        let len = rest.bytes().take_while(|b| b.is_ascii_digit() || b"+-.eE".contains(b)).count();
+        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+        let is_number_byte = |b: &u8| matches!(b, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E');
+        let len = digits + rest[digits..].bytes().take_while(is_number_byte).count();
+        // Most numbers are plain digits.
+        if len == digits && !rest.starts_with('0') {
+            self.advance(len);
+            return Ok(&rest[..len]);
+        }
         let (whole, exponent) = rest[..len].split_once(['e', 'E']).unwrap_or((&rest[..len], "0"));
         let (whole, fraction) = whole.split_once('.').unwrap_or((whole, "0"));
         let whole = whole.strip_prefix('-').unwrap_or(whole);

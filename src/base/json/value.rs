@@ -67,6 +67,13 @@ impl<'a> Value<'a> {
         Ok(value)
     }
 
+    /// Skips the next item or member's value inside a validated value, and returns it.
+    fn next_inside(reader: &mut Reader<'a>) -> Value<'a> {
+        let value = Value { text: reader.text, at: reader.pos };
+        reader.skip_validated();
+        value
+    }
+
     pub fn kind(self) -> Kind<'a> {
         Reader::new(self.text, self.at).kind().unwrap_or(Kind::Null)
     }
@@ -125,14 +132,17 @@ impl<'a> Value<'a> {
     /// Calls `each` for every item of an array, without collecting the items in memory.
     pub fn each_item(self, mut each: impl FnMut(Value<'a>)) {
         // Ignore the error, which only means that the value is not an array and so has no items.
-        let _ =
-            Reader::new(self.text, self.at).array(|reader| Value::skip_next(reader).map(&mut each));
+        let _ = Reader::new(self.text, self.at).array(|reader| {
+            each(Value::next_inside(reader));
+            Ok(())
+        });
     }
 
     /// Calls `each` for every member of an object. Does nothing for other values.
     pub fn each_member(self, mut each: impl FnMut(Member<'a>)) {
         let _ = Reader::new(self.text, self.at).object(|reader, key, at| {
-            Value::skip_next(reader).map(|value| each(Member { at, key, value }))
+            each(Member { at, key, value: Value::next_inside(reader) });
+            Ok(())
         });
     }
 

@@ -42,11 +42,16 @@ pub fn array<T>(
 pub fn string(out: &mut String, s: &str) {
     out.push('"');
     let is_plain = |b: u8| (b' '..0x7f).contains(&b) && !matches!(b, b'"' | b'\\');
-    if s.bytes().all(is_plain) {
-        out.push_str(s);
-    } else {
-        s.chars().for_each(|char| push_char(out, char));
+    let mut rest = s;
+    while let Some(len) = rest.bytes().position(|byte| !is_plain(byte)) {
+        out.push_str(&rest[..len]);
+        let mut chars = rest[len..].chars();
+        if let Some(char) = chars.next() {
+            push_char(out, char);
+        }
+        rest = chars.as_str();
     }
+    out.push_str(rest);
     out.push('"');
 }
 

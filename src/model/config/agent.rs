@@ -90,7 +90,7 @@ pub fn agent_config_json(targets: &[Target]) -> String {
 pub fn parse_agent_config(text: &[u8], reach: &AddressFilter) -> Result<Vec<Target>, Vec<Problem>> {
     let targets = parse(text, read_targets)?;
 
-    let mut names = HashSet::new();
+    let mut names = HashSet::with_capacity(targets.len());
     let mut problems = Problems::default();
     for target in &targets {
         if let Some(refusal) =
@@ -108,9 +108,13 @@ pub fn parse_agent_config(text: &[u8], reach: &AddressFilter) -> Result<Vec<Targ
 /// Reads the `targets` list, interning each target's settings right away to limit peak memory use.
 fn read_targets(config: &mut ParseContext<'_, '_>) -> Vec<Target> {
     let mut key_count = 0;
-    config.value.each_member(|_| key_count += 1);
-    let list = match config.value.get("targets") {
-        Some(list) if key_count == 1 => list,
+    let mut last = None;
+    config.value.each_member(|member| {
+        key_count += 1;
+        last = Some(member);
+    });
+    let list = match last {
+        Some(member) if key_count == 1 && member.key == "targets" => member.value,
         _ => {
             config.problem("expected \"targets\" as the only key");
             return Vec::new();
