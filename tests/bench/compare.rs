@@ -25,7 +25,7 @@ pub fn alternate<const N: usize>(measurements: [&dyn Fn(usize) -> f64; N]) -> [f
 }
 
 /// Adds the ratio of two CPU times per probe, given in microseconds, to the table.
-pub fn add_ratio(table: &mut Table, what: &str, goal: f64, [ours_us, theirs_us]: [f64; 2]) {
+pub fn add_ratio(table: &mut Table, what: &str, reference: f64, [ours_us, theirs_us]: [f64; 2]) {
     let figure = format!("{what} ({ours_us:.0} µs to {theirs_us:.0} µs)");
-    table.at_most(&figure, "x", goal, ours_us / theirs_us);
+    table.at_most(&figure, "x", reference, ours_us / theirs_us);
 }

@@ -99,7 +99,7 @@ fn ping_load(table: &mut Table) {
     let [late_ms, skipped, zombies, up] = figures[..] else {
         return eprintln!("ping: skipped, as it needs ip and a network namespace");
     };
-    table.at_most("250 pings, half dead: lateness of all probes, p99", "ms", 1.0, late_ms);
+    table.timing("250 pings, half dead: lateness of all probes, p99", "ms", 1.0, late_ms);
     table.at_most("250 pings, half dead: ticks skipped", "", 0.0, skipped);
     table.at_most("250 pings, half dead: zombies", "", 0.0, zombies);
     table.at_least("250 pings, half dead: ping targets up", "", 125.0, up);

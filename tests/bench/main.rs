@@ -1,11 +1,12 @@
 //! Runs the benchmarks in `docs/inside/benchmarks.md` on loopback and prints each result next to
-//! its goal. Arguments select benchmarks: `make bench ARGS='paced flat'`.
+//! its reference. Arguments select benchmarks: `make bench ARGS='paced flat'`.
 
 mod agent;
 mod compare;
 mod edits;
 mod fake;
 mod http;
+mod instructions;
 mod kinds;
 mod load;
 mod manager;
@@ -21,7 +22,7 @@ use table::Table;
 
 type Measure = fn(&Dir, &mut Table);
 
-const PARTS: [(&str, Measure); 20] = [
+const PARTS: &[(&str, Measure)] = &[
     ("tcp", tcp::tcp),
     ("http", http::http),
     ("dns", kinds::dns),
@@ -29,6 +30,7 @@ const PARTS: [(&str, Measure); 20] = [
     ("traffic", traffic::traffic),
     ("paced", agent::paced),
     ("dark", agent::dark),
+    ("bodies", agent::bodies),
     ("flat", agent::flat),
     ("growth", agent::growth),
     ("parts", parts::parts),
@@ -42,6 +44,7 @@ const PARTS: [(&str, Measure); 20] = [
     ("edits", edits::edits),
     ("rehearse", manager::rehearse),
     ("web", web::web),
+    ("instructions", instructions::instructions),
 ];
 
 fn main() {
@@ -53,16 +56,18 @@ fn main() {
     }
     let named: Vec<String> = std::env::args().skip(1).filter(|a| !a.starts_with("--")).collect();
     if let Some(unknown) = named.iter().find(|name| PARTS.iter().all(|part| part.0 != **name)) {
-        let names = PARTS.map(|part| part.0).join(", ");
+        let names = PARTS.iter().map(|part| part.0).collect::<Vec<_>>().join(", ");
         eprintln!("no part {unknown:?}: there are {names}");
         std::process::exit(2);
     }
     let mut table = Table::default();
-    for (name, measure) in PARTS {
+    for &(name, measure) in PARTS {
         if named.is_empty() || named.iter().any(|wanted| wanted == name) {
             eprintln!("{name}:");
             measure(&Dir::new(name), &mut table);
         }
     }
-    table.print();
+    if !table.print() {
+        std::process::exit(1);
+    }
 }

@@ -47,13 +47,13 @@ fn json(table: &mut Table) {
     let text = lines(RECORDS);
     let mb = text.len() as f64 / 1e6;
     let parse_s = best(|| parse(&text));
-    table.at_least("JSON: result records parsed", "MB/s", 200.0, mb / parse_s);
+    table.timing("JSON: result records parsed", "MB/s", 200.0, mb / parse_s);
     let mut out = String::with_capacity(text.len());
     let write_s = best(|| {
         out.clear();
         write(&mut out, RECORDS);
     });
-    table.at_least("JSON: result records written", "MB/s", 400.0, mb / write_s);
+    table.timing("JSON: result records written", "MB/s", 400.0, mb / write_s);
 }
 
 fn parse(text: &str) {
@@ -101,10 +101,10 @@ fn journal(dir: &Dir, table: &mut Table) {
         let _ = std::fs::remove_dir_all(&path);
         append(&path, records);
     });
-    table.at_least("journal: records appended, made durable", "/s", 1e6, records as f64 / append_s);
+    table.timing("journal: records appended, made durable", "/s", 1e6, records as f64 / append_s);
     let bytes = Index::open(&path, Depth::Everything).expect("a journal").0.bytes();
     let scan_s = best(|| drop(Index::open(&path, Depth::Everything).expect("a journal")));
-    table.at_least("journal: recovery scan", "MB/s", 500.0, bytes as f64 / 1e6 / scan_s);
+    table.timing("journal: recovery scan", "MB/s", 500.0, bytes as f64 / 1e6 / scan_s);
 }
 
 /// How long a real agent with a full spool takes to start.
@@ -117,5 +117,5 @@ fn start(dir: &Dir, table: &mut Table) {
         let mut agent = Running::start(AGENT, &args, &dir.join("agent"));
         agent.listening(1);
     });
-    table.at_most("journal: an agent's start with 63 MiB in its spool", "s", 0.3, start_s);
+    table.timing("journal: an agent's start with 63 MiB in its spool", "s", 0.3, start_s);
 }

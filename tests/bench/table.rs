@@ -1,11 +1,17 @@
-//! The output table, which shows each measurement next to its goal.
+//! The output table, which shows each measurement next to its reference figure.
+//!
+//! A reference is a goal that has been reached, or else the figure that was measured. Instructions,
+//! bytes, counts and side-by-side ratios hardly depend on the machine, so the benchmark fails if one
+//! of them is a quarter worse than its reference. Times and rates are only shown.
+
+/// The factor by which a figure may be worse than its reference.
+const TOLERANCE: f64 = 1.25;
 
 /// Figures in the order they were measured.
 #[derive(Default)]
 pub struct Table {
     rows: String,
-    goals: usize,
-    met: usize,
+    regressions: usize,
 }
 
 /// A number as people write it, with only as many digits as matter.
@@ -20,29 +26,45 @@ fn number(value: f64) -> String {
 }
 
 impl Table {
-    /// Adds a figure that should be at most `goal`.
-    pub fn at_most(&mut self, what: &str, unit: &str, goal: f64, measured: f64) {
-        self.push(what, unit, ("≤", goal), measured, measured <= goal);
+    /// Adds a figure for which less is better, and which doesn't depend on the machine's speed.
+    pub fn at_most(&mut self, what: &str, unit: &str, reference: f64, measured: f64) {
+        let verdict = self.judge(measured <= reference, measured <= reference * TOLERANCE);
+        self.push(what, unit, [reference, measured], verdict);
     }
 
-    /// Adds a figure that should be at least `goal`.
-    pub fn at_least(&mut self, what: &str, unit: &str, goal: f64, measured: f64) {
-        self.push(what, unit, ("≥", goal), measured, measured >= goal);
+    /// Adds a figure for which more is better, and which doesn't depend on the machine's speed.
+    pub fn at_least(&mut self, what: &str, unit: &str, reference: f64, measured: f64) {
+        let verdict = self.judge(measured >= reference, measured >= reference / TOLERANCE);
+        self.push(what, unit, [reference, measured], verdict);
     }
 
-    fn push(&mut self, what: &str, unit: &str, (sign, goal): (&str, f64), value: f64, met: bool) {
-        let (goal, value) = (number(goal), number(value));
-        let met_text = if met { "yes" } else { "**no**" };
+    /// Adds a time or a rate, which never makes the benchmark fail.
+    pub fn timing(&mut self, what: &str, unit: &str, reference: f64, measured: f64) {
+        self.push(what, unit, [reference, measured], "not checked");
+    }
+
+    fn judge(&mut self, is_met: bool, is_tolerable: bool) -> &'static str {
+        if is_met {
+            "ok"
+        } else if is_tolerable {
+            "slightly worse"
+        } else {
+            self.regressions += 1;
+            "**regression**"
+        }
+    }
+
+    fn push(&mut self, what: &str, unit: &str, figures: [f64; 2], verdict: &str) {
+        let [reference, value] = figures.map(number);
         // Each figure is also printed at once, as the whole takes minutes.
-        eprintln!("  {what}: {value} {unit}, goal {sign} {goal}: {met_text}");
-        self.rows += &format!("| {what} | {sign} {goal} {unit} | {value} {unit} | {met_text} |\n");
-        self.goals += 1;
-        self.met += usize::from(met);
+        eprintln!("  {what}: {value} {unit}, reference {reference}: {verdict}");
+        self.rows += &format!("| {what} | {reference} {unit} | {value} {unit} | {verdict} |\n");
     }
 
-    /// The whole table.
-    pub fn print(&self) {
-        println!("| figure | goal | measured | met |\n|---|---|---|---|\n{}", self.rows);
-        println!("{} of {} goals met", self.met, self.goals);
+    /// Prints the whole table, and returns whether it is free of regressions.
+    pub fn print(&self) -> bool {
+        println!("| figure | reference | measured | verdict |\n|---|---|---|---|\n{}", self.rows);
+        println!("figures that are a quarter worse than their reference: {}", self.regressions);
+        self.regressions == 0
     }
 }

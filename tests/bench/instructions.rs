@@ -1,0 +1,79 @@
+//! Counts instructions with Valgrind, for the work whose time varies too much to reveal a regression.
+
+use std::fs;
+use std::process::Command;
+
+use crate::fake::Waiting;
+use crate::load::{Sink, Site, fleet};
+use crate::manager::{age, fill, targets, write_fleet};
+use crate::support::{AGENT, Dir, MANAGER, NAME, Running, SCRIPT_TIMEOUT, arg, until};
+use crate::table::Table;
+
+const RECORDS: u64 = 100_000;
+const TARGETS: usize = 10_000;
+
+pub fn instructions(dir: &Dir, table: &mut Table) {
+    if Command::new("valgrind").arg("--version").output().is_err() {
+        return eprintln!("instructions: skipped, as there is no valgrind");
+    }
+    history(dir, table);
+    configuration(dir, table);
+}
+
+/// Starts a program whose instructions are counted.
+fn counted(dir: &Dir, name: &str, program: &str, args: &[&str]) -> Running {
+    let tool = ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null", program];
+    Running::start("valgrind", &[&tool, args].concat(), &dir.join(name))
+}
+
+/// Ends a counted program if it is still running, and returns the number of its instructions.
+fn count(mut program: Running) -> f64 {
+    if !program.has_ended() {
+        let pid = program.status("Pid").to_string();
+        let _ = Command::new("sh").args(["-c", "kill \"$0\"", &pid]).status();
+    }
+    until("valgrind ends", SCRIPT_TIMEOUT, || program.has_ended().then_some(()));
+    let log = program.log();
+    let figure = log.split_once("refs:").and_then(|(_, rest)| rest.split_whitespace().next());
+    figure.expect("valgrind's summary").replace(',', "").parse().expect("a number")
+}
+
+/// Stores a backlog, and reads it again for a report and for a rehearsal.
+fn history(dir: &Dir, table: &mut Table) {
+    let waiting = [Waiting::new(0)];
+    let data = write_fleet(dir, &waiting, &targets(50), "10s");
+    let config = dir.join("fleet.json");
+    let files = ["--config", arg(&config), "--data", arg(&data)];
+    let manager = counted(dir, "serve", MANAGER, &[&["serve"], &files[..]].concat());
+    fill(dir, &waiting, &targets(50), RECORDS, 6);
+    let per_record = count(manager) / RECORDS as f64;
+    table.at_most("a backlog: instructions to store a record", "", 1.0, per_record);
+    age(&data);
+
+    for (command, reference) in [(&["report"][..], 1.0), (&["rehearse", arg(&config)], 1.0)] {
+        let args = [command, &["--json", "--since", "1d"], &files].concat();
+        let mut program = counted(dir, command[0], MANAGER, &args);
+        program.wait();
+        let what = format!("{}: instructions for a record", command[0]);
+        table.at_most(&what, "", reference, count(program) / RECORDS as f64);
+    }
+}
+
+/// Validates, sends and applies a large configuration.
+fn configuration(dir: &Dir, table: &mut Table) {
+    let sink = Sink::start(dir, 1, None);
+    let agent_data = dir.join("agent-data");
+    let args = ["--listen", "127.0.0.1:0", "--name", NAME, "--data", arg(&agent_data)];
+    let mut agent = counted(dir, "agent", AGENT, &args);
+    let agent_addr = agent.listening(1)[0];
+    let manager_data = dir.join("large-data");
+    let site = Site { agent, agent_data, agent_addr, manager: None, manager_data };
+
+    let config = dir.join("large.json");
+    fs::write(&config, fleet(agent_addr, TARGETS, "1h", |_| sink.ports[0])).expect("write a file");
+    let args = ["serve", "--config", arg(&config), "--data", arg(&site.manager_data)];
+    let manager = counted(dir, "large", MANAGER, &args);
+    site.until_rows(TARGETS as u64);
+    let per_target = (count(site.agent) + count(manager)) / TARGETS as f64;
+    table.at_most("a configuration: instructions to apply a target", "", 1.0, per_target);
+}
