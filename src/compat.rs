@@ -660,6 +660,14 @@ pub(crate) mod in_sys_files {
     }
 }
 
+impl crate::probe::schedule::Schedule {
+    /// Takes the pending events, such as skipped probes and the start or end of a target's probing.
+    #[doc(hidden)]
+    pub fn take_events(&mut self) -> Vec<crate::model::record::Body> {
+        std::iter::from_fn(|| self.next_event()).collect()
+    }
+}
+
 impl crate::model::config::Selection {
     /// Replaces the names of targets and agents outside this selection with "others". `is_target`
     /// returns whether a name is that of a target in the fleet.

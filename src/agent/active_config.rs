@@ -8,6 +8,7 @@ use std::path::Path;
 
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
+use crate::base::memory;
 use crate::base::units::{AddressFilter, timestamp};
 use crate::model::config::AGENT_CONFIG_BYTES_MAX;
 use crate::model::config::{self, Problem};
@@ -120,6 +121,7 @@ impl ActiveConfig {
         text.insert_str(0, &format!("{}\n", offered.json()));
         text.push('\n');
         self.file.save_bytes(text.as_bytes()).map_err(|error| vec![error.to_string()])?;
+        memory::release(text.into_bytes());
         self.revision = Some(offered.clone());
         self.is_empty = targets.is_empty();
         Ok(Some(targets))

@@ -6,13 +6,13 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::Agent;
 use super::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, parse_seconds};
+use crate::model::budget::{Cost, Resource};
 use crate::model::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
@@ -25,14 +25,12 @@ use crate::net::http::request::{Request, method_not_allowed};
 use crate::net::http::server::{self, Answer};
 use crate::net::resolve::Resolver;
 use crate::net::tls;
+use crate::probe::allowance::Allowance;
 use crate::probe::tcp::{self, OpenConnection};
 use crate::probe::{self, ProbeRequest};
-use crate::sys::files::{open_files_limit, write_process_metrics};
-use crate::sys::{clock, environment};
+use crate::sys::files::write_process_metrics;
+use crate::sys::{budget, clock, environment};
 
-/// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
-/// probe uses one thread and two file descriptors.
-const PROBES_MAX: usize = 2_000;
 /// The probe timeout if neither the probe module nor the Prometheus scrape request specifies one.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 /// A probe ends this long before the Prometheus scrape would time out, as in `blackbox_exporter`.
@@ -51,26 +49,16 @@ struct AgentWeb {
     agent: Arc<Agent>,
     options: WebOptions,
     started: Wall,
-    /// The number of probes in progress.
-    probes: AtomicUsize,
-    probes_max: usize,
 }
 
 /// Starts the HTTP server and returns the address that it is bound to.
 pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     let access = Arc::clone(&options.access);
-    // Limit concurrent probes to a third of the file descriptor limit. Each probe uses two
-    // descriptors, so this leaves a third for the rest of the agent.
-    let probes_max =
-        open_files_limit().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
-    let web = AgentWeb {
-        agent: Arc::clone(agent),
-        options,
-        started: clock::wall(),
-        probes: AtomicUsize::new(0),
-        probes_max,
-    };
-    server::start(&access, probes_max, move |request| answer(&web, request))
+    let web = AgentWeb { agent: Arc::clone(agent), options, started: clock::wall() };
+    // Allow a connection for each probe that fits. Each uses two descriptors and a thread.
+    let capacity = budget::ledger().capacity();
+    let probes_max = (capacity.of(Resource::Descriptors) / 2).min(capacity.of(Resource::Tasks));
+    server::start(&access, probes_max as usize, move |request| answer(&web, request))
 }
 
 /// Routes an HTTP request. Heartbeat check-ins and `/healthz` are exempt from access control.
@@ -93,18 +81,7 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
         "/probe" if request.may_come_from_a_page() => {
             Reply::text(403, "web pages may not start probes: use curl or Prometheus")
         }
-        "/probe" => {
-            let outcome = if web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max {
-                handle_probe(web, request)
-            } else {
-                Err(Reply::text(
-                    503,
-                    &format!("too many probes in progress (limit: {})", web.probes_max),
-                ))
-            };
-            web.probes.fetch_sub(1, Ordering::Relaxed);
-            outcome.unwrap_or_else(|refusal| refusal)
-        }
+        "/probe" => handle_probe(web, request).unwrap_or_else(|refusal| refusal),
         "/metrics" => {
             let mut out = Exposition::default();
             write_process_metrics(&mut out, "tcpmon-agent", web.started);
@@ -151,7 +128,13 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     // Use a fresh resolver, so that the probe neither gets cached addresses nor queues behind other
     // lookups.
     let resolver = Resolver::default();
+    // Count the client's connection too.
+    let allowance =
+        Allowance::on_demand(&target, &resolver, Cost::DESCRIPTOR).map_err(|lacking| {
+            Reply::text(503, &format!("too many probes in progress: {}", lacking.shortage()))
+        })?;
     let request = ProbeRequest {
+        allowance: &allowance,
         resolver: &resolver,
         heartbeats: &web.agent.prober.heartbeats,
         reach,

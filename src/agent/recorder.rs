@@ -123,6 +123,13 @@ impl Recorder {
         Recorder { spool, table: Mutex::default() }
     }
 
+    /// Makes room for the results of `count` targets, so that the table doesn't leave smaller
+    /// copies of itself behind in the heap as it grows.
+    pub fn reserve(&self, count: usize) {
+        let rows = &mut lock(&self.table).rows;
+        rows.reserve(count.saturating_sub(rows.len()));
+    }
+
     /// Records an event other than a probe result.
     pub fn record_event(&self, at: Wall, body: &Body) {
         if let Body::Began { target, .. } | Body::Ended { target, .. } = body {

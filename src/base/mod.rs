@@ -7,6 +7,7 @@ pub mod error;
 pub(crate) mod html;
 pub mod json;
 pub mod keyword;
+pub(crate) mod memory;
 pub(crate) mod secret;
 pub mod text;
 pub mod time_zone;

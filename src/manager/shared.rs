@@ -18,8 +18,10 @@ use crate::manager::board::Board;
 use crate::manager::silences::{SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::history::History;
+use crate::model::budget::Cost;
 use crate::model::config::{self, Catalogue, Fleet, KeyRule};
 use crate::model::key::Identity;
+use crate::sys::budget;
 
 use crate::model::{Id, Mono, Name, Wall};
 use crate::net::link::channel::{self, Channel, LocalEndpoint};
@@ -54,6 +56,8 @@ const FAILING_MAX: usize = 100;
 const FIRST_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of concurrent history fsyncs.
 const SYNCS_MAX: usize = 1000;
+/// The descriptors for an agent's link and history, or for a delivery to a receiver.
+const DESCRIPTORS_PER_PEER: usize = 4;
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {
@@ -246,6 +250,9 @@ impl Shared {
     }
 
     pub fn set_fleet(&self, fleet: Fleet) {
+        // Keep the built-in agent's probes from using what links and alerts need.
+        let peers = fleet.agents.len() + fleet.alerts.len();
+        budget::ledger().set_aside(Cost::DESCRIPTOR.times(peers * DESCRIPTORS_PER_PEER));
         *self.fleet.lock().expect("fleet") = Arc::new(fleet);
     }
 

@@ -9,6 +9,7 @@ pub use crate::base::units::{Mono, Wall, micros, millis};
 
 mod address;
 pub mod alert;
+pub(crate) mod budget;
 mod certificate;
 mod check_kind;
 pub mod config;

@@ -3,6 +3,7 @@
 //! `run` dispatches on the [`CheckKind`]. The schedule, spool, link, timelines and alerts see only
 //! the [`Sample`] that it returns, and the properties that the kind declares.
 
+pub(crate) mod allowance;
 mod datagram;
 mod dns;
 pub(crate) mod heartbeat;
@@ -17,6 +18,7 @@ use crate::base::units::AddressFilter;
 use crate::model::{CheckKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, micros};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
+use allowance::Allowance;
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -29,6 +31,7 @@ pub(crate) struct ProbeRequest<'a> {
     /// The addresses that this agent may contact.
     pub reach: &'a AddressFilter,
     pub heartbeats: &'a heartbeat::Inbox,
+    pub allowance: &'a Allowance,
     pub target: &'a Target,
     /// The number of retries allowed for this probe, which may be lower than the target's
     /// configured number.
@@ -57,7 +60,7 @@ pub(crate) struct ProbeOutcome {
 ///
 /// # Errors
 ///
-/// Fails only if this host lacks the resources for a probe, such as file descriptors or memory. If
+/// Fails only if this host or the request's allowance lacks resources, such as file descriptors. If
 /// the target is down, the function returns `Ok` with a failed [`Sample`].
 pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
     let mut note = None;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use super::ProbeRequest;
 use super::datagram::{self, Attempts, Finding};
+use super::schedule::Demand;
 use crate::model::{Failure, FailureKind, Sample, Target};
 use crate::net::dial::RETRY_PAUSE;
 use crate::net::ping::{EchoOutcome, EchoRequest, Ping, PingError};
@@ -20,7 +21,7 @@ struct PendingEcho {
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
     let target = request.target;
     datagram::run(request, &|| format!("ping {}", target.address.host), &|attempts| {
-        send_echoes(target, attempts)
+        send_echoes(request, attempts)
     })
 }
 
@@ -29,7 +30,8 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
 ///
 /// Returns the first reply, or else the most informative failure. Fails if this host lacks the
 /// resources to run `ping`.
-fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, String> {
+fn send_echoes(request: ProbeRequest<'_>, attempts: Attempts<'_>) -> Result<Finding, String> {
+    let ProbeRequest { target, allowance, .. } = request;
     let Attempts { addrs, rounds, deadline } = attempts;
     let interval = datagram::resend_interval(rounds * addrs.len() as u32, deadline);
     let mut unsent =
@@ -42,6 +44,7 @@ fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, Strin
     loop {
         let now = clock::mono();
         if let Some((addr, number)) = unsent.next_if(|_| now >= next_send) {
+            allowance.require(echoes(pending.len() + 1), echoes(rounds as usize * addrs.len()))?;
             let request = EchoRequest { addr: addr.ip(), timeout: deadline.since(now), ttl: None };
             let scope_id = if let SocketAddr::V6(addr) = addr { addr.scope_id() } else { 0 };
             match Ping::start_on(scope_id, request) {
@@ -80,6 +83,11 @@ fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, Strin
         failed = Some(more_informative(failed, finding));
     }
     Ok(failed.expect("the first request is always sent"))
+}
+
+/// Returns the demand of `count` requests that are pending at once.
+fn echoes(count: usize) -> Demand {
+    Demand { extra_echoes: u8::try_from(count - 1).unwrap_or(u8::MAX), body_kib: 0 }
 }
 
 /// Removes and returns the oldest echo request whose `ping` process has exited, together with its

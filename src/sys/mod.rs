@@ -2,6 +2,7 @@
 //! files, the journal, child processes, the terminal and the command line.
 
 pub(crate) mod boot_time;
+pub(crate) mod budget;
 pub(crate) mod child_process;
 pub mod cli;
 pub mod clock;

@@ -4,6 +4,7 @@
 mod account;
 mod agent;
 mod alerts;
+mod budget;
 mod bugs;
 mod check;
 #[cfg(unix)]

@@ -3,7 +3,8 @@
 //! One idle worker sleeps until the next probe is due, and a second until the probe after that. An
 //! unresponsive target therefore blocks one thread without delaying any other probe. A worker that
 //! takes a probe wakes another only if no idle worker would wake in time, and spawns a new one if
-//! none is idle. Workers that stay idle for a while exit.
+//! none is idle. Workers that stay idle for a while exit. Each probe pays for its thread from
+//! the [budget](crate::model::budget).
 //!
 //! Waking a thread costs about as much CPU time as a TCP probe. A worker that has just finished a
 //! probe therefore starts the next one slightly ahead of schedule instead of sleeping until then.
@@ -13,22 +14,24 @@ mod line;
 mod reference_pings;
 mod unresponsive;
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::recorder::Recorder;
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, HostPort};
+use crate::model::budget::{Resource, TASKS_MAX};
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
-use crate::model::{Mono, Name, Sample, Target, Wall};
+use crate::model::{ByName, Mono, Name, Sample, Target, Wall};
 use crate::net::listen;
 use crate::net::resolve::Resolver;
+use crate::probe::allowance::{self, Allowance};
 use crate::probe::heartbeat::Inbox;
 use crate::probe::path::{PathMonitor, PathSummary};
-use crate::probe::schedule::{Job, Schedule};
+use crate::probe::schedule::{Demand, Job, Schedule};
 use crate::probe::{self, ProbeOutcome, ProbeRequest};
+use crate::sys::budget::{self, Permit};
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::notifier::Notifier;
@@ -37,8 +40,6 @@ use line::LineFile;
 use reference_pings::RouteFile;
 use unresponsive::{PendingFile, record_connect_outcome};
 
-/// Maximum number of concurrent probes. Each uses a thread, and about 10 KiB while it waits.
-const WORKERS_MAX: usize = 8192;
 /// How long a worker may remain unneeded before it exits.
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
@@ -49,6 +50,9 @@ const EARLY_MAX: Duration = Duration::from_millis(1);
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
 /// Delay before retrying after a thread could not be spawned.
 const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How often waiting probes are tried again. This notices resources that work outside the pool has
+/// released, such as an on-demand probe.
+const WAITING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum sleep time while there is nothing to probe.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
 /// The stack size of a worker thread, which is enough for a probe. A smaller stack would save no
@@ -91,7 +95,7 @@ struct PoolState {
     own_addresses_due: Mono,
     /// The targets whose latest DNS lookup failed, and which are therefore probed using cached
     /// addresses.
-    unconfirmed: BTreeMap<Name, HostPort>,
+    unconfirmed: ByName<HostPort>,
 
     workers: usize,
     /// The wakeup time of each idle worker.
@@ -225,7 +229,9 @@ impl Prober {
                 unconfirmed.insert(target.name.clone(), target.address.clone());
             }
         }
+        self.recorder.reserve(targets.len());
         schedule.replace(targets, resumed, clock::mono());
+        schedule.report_waiting(&mut budget::ledger());
         self.reset_changed_targets(&mut pool);
         self.record_events(&mut pool);
         self.wake.notify_all();
@@ -252,11 +258,12 @@ impl Prober {
     /// A worker thread's main loop, which runs probes as they become due. Returns when the pool no
     /// longer needs this worker.
     fn work(self: &Arc<Prober>) {
-        while let Some(job) = self.next_job() {
+        while let Some((job, allowance)) = self.next_job() {
             let request = ProbeRequest {
                 resolver: &self.resolver,
                 reach: &self.reach,
                 heartbeats: &self.heartbeats,
+                allowance: &allowance,
                 target: &job.target,
                 retries: job.retries,
                 due: job.due,
@@ -267,16 +274,28 @@ impl Prober {
                     if sample.ok() {
                         self.recorder.record_note(&job.target.name, note, job.started);
                     }
+                    let demand = allowance.needed();
+                    // Release the resources first, because saving the result may block.
+                    drop(allowance);
+                    if demand != job.demand {
+                        lock(&self.pool).schedule.record_demand(&job, demand);
+                    }
                     self.handle_result(&job, sample);
                 }
-                Err(text) => self.skip(&job, &text),
+                Err(text) => match allowance.shortage() {
+                    Some(resource) => self.retry(&job, allowance.needed(), resource),
+                    None => self.skip(&job, &text),
+                },
             }
             self.follow_up_heartbeat(&job);
         }
     }
 
-    /// Blocks until a probe is due and returns it, or returns `None` if this worker should exit.
-    fn next_job(self: &Arc<Prober>) -> Option<Job> {
+    /// Blocks until a probe may start and returns it, or returns `None` if this worker should exit.
+    ///
+    /// This is never inlined, so that its variables take no stack space while the probe waits.
+    #[inline(never)]
+    fn next_job(self: &Arc<Prober>) -> Option<(Job, Allowance)> {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
         pool.has_finished = true;
@@ -301,17 +320,24 @@ impl Prober {
                 continue;
             }
             let due_by = now.after(EARLY_MAX).max(imminent_at.take().unwrap_or(now));
-            let job = pool.schedule.take_due(due_by, skip_reason);
+            let cost_of = |job: &Job| allowance::cost(&job.target, job.demand, &self.resolver);
+            let taken =
+                pool.schedule.take_affordable(&mut budget::ledger(), due_by, skip_reason, &cost_of);
             self.record_events(&mut pool);
-            if let Some(mut job) = job {
+            if let Some((mut job, cost)) = taken {
                 job.started = now;
                 self.hand_over(pool, now);
-                return Some(job);
+                let allowance = Allowance::new(Permit::adopt(job.class, cost), job.demand);
+                return Some((job, allowance));
             }
             skip_reason = SkipReason::Stall;
             // Choose the wake-up time so that each of the next two probes has its own worker awake
             // when it is due. The second probe can then start while the first is still running.
-            let wakes_at = pool.first_uncovered_tick().unwrap_or(now.after(SLEEP_MAX));
+            let mut wakes_at = pool.first_uncovered_tick().unwrap_or(now.after(SLEEP_MAX));
+            let poll_at = now.after(WAITING_POLL_INTERVAL);
+            if pool.schedule.shortage().is_some() && pool.awake_by(poll_at) == 0 {
+                wakes_at = wakes_at.min(poll_at);
+            }
             pool = self.sleep(pool, now, wakes_at);
         }
     }
@@ -337,7 +363,9 @@ impl Prober {
         pool.idle_min = pool.idle_min.min(pool.idle.len());
         if pool.idle.is_empty() {
             self.grow(&mut pool, now);
-        } else if pool.schedule.next_at().is_some_and(|tick| pool.awake_by(tick) == 0) {
+        } else if pool.schedule.shortage().is_some()
+            || pool.schedule.next_at().is_some_and(|tick| pool.awake_by(tick) == 0)
+        {
             // Unlock first, so that the woken worker doesn't immediately block on the lock.
             drop(pool);
             self.wake.notify_one();
@@ -346,12 +374,20 @@ impl Prober {
 
     /// Spawns another worker if possible. If not, the next probe has to wait for a free worker.
     fn grow(self: &Arc<Prober>, pool: &mut PoolState, now: Mono) {
-        if pool.workers >= WORKERS_MAX || now < pool.grow_at {
+        if pool.workers >= TASKS_MAX as usize || now < pool.grow_at {
             return;
         }
         if let Err(error) = self.start_worker(pool) {
             pool.grow_at = now.after(SPAWN_RETRY_DELAY);
             pool.log_error(error.to_string(), now);
+        }
+    }
+
+    /// Queues a probe that was abandoned because it needed more of `resource` than was free.
+    fn retry(&self, job: &Job, demand: Demand, resource: Resource) {
+        let mut pool = lock(&self.pool);
+        if pool.schedule.is_current(job) {
+            pool.schedule.retry_with(&mut budget::ledger(), job.clone(), demand, resource);
         }
     }
 
@@ -363,8 +399,8 @@ impl Prober {
         if pool.schedule.is_current(job) {
             pool.schedule.record_missed(job, now);
         }
-        self.record_events(&mut pool);
         pool.log_error(format!("{text}: not probed"), now);
+        self.record_events(&mut pool);
     }
 
     /// Handles the result of a probe.
@@ -419,9 +455,13 @@ impl Prober {
 
     /// Records the schedule's pending events, such as added or removed targets and skipped probes.
     fn record_events(&self, pool: &mut PoolState) {
-        for event in pool.schedule.take_events() {
-            if let Body::Skip { count, .. } = event {
+        while let Some(event) = pool.schedule.next_event() {
+            if let Body::Skip { count, why, .. } = event {
                 pool.skipped += count;
+                if let (SkipReason::Host, Some(resource)) = (why, pool.schedule.shortage()) {
+                    let line = format!("probes are being skipped: {}", resource.shortage());
+                    pool.log_error(line, clock::mono());
+                }
             }
             self.recorder.record_event(clock::wall(), &event);
         }

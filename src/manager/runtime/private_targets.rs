@@ -8,8 +8,10 @@ use super::{Core, lock};
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::manager::pins;
+use crate::model::budget::Cost;
 use crate::model::config::{Fleet, FleetTarget, Location, Outcome, Placements, Sighting};
 use crate::model::{Name, Target};
+use crate::probe::allowance::Allowance;
 use crate::probe::heartbeat::Inbox;
 use crate::probe::{self, ProbeRequest};
 use crate::sys::threads::{self, STACK_BYTES};
@@ -152,7 +154,12 @@ impl Core {
     fn retry(&self, targets: &[Target]) {
         let heartbeats = Inbox::new(self.data());
         for target in targets {
+            let Ok(allowance) = Allowance::on_demand(target, &self.resolver, Cost::default())
+            else {
+                continue;
+            };
             let request = ProbeRequest {
+                allowance: &allowance,
                 resolver: &self.resolver,
                 reach: &AddressFilter::default(),
                 heartbeats: &heartbeats,

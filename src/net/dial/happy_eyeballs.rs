@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::errors::ErrorClass;
 use crate::model::Mono;
+use crate::model::budget::TASKS_MAX;
 use crate::sys::clock;
 use crate::sys::threads::{Pool, lock};
 
@@ -19,12 +20,11 @@ use crate::sys::threads::{Pool, lock};
 pub const HEAD_START: Duration = Duration::from_millis(250);
 /// An unresponsive address is reported as slow if it delays the connection by at least this long.
 const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
-/// The maximum number of concurrent connection attempts in the whole process. It equals the maximum
-/// number of concurrent probes.
-const THREADS_MAX: usize = 8192;
 const STACK_BYTES: usize = 64 * 1024;
 
-static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_BYTES, THREADS_MAX));
+/// The threads of the connection attempts. Probes have paid for theirs from the budget.
+static POOL: LazyLock<Arc<Pool>> =
+    LazyLock::new(|| Pool::new("connect", STACK_BYTES, TASKS_MAX as usize));
 
 /// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;

@@ -10,7 +10,7 @@ mod process;
 mod variants;
 
 use std::net::IpAddr;
-use std::sync::mpsc::Receiver;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::model::Mono;
@@ -84,7 +84,7 @@ pub(crate) struct Ping {
     variant: &'static Variant,
     process: Process,
     /// The outcome of a request that is being repeated after an ICMP redirect.
-    repeated: Option<Receiver<EchoOutcome>>,
+    repeated: Option<Arc<OnceLock<EchoOutcome>>>,
 }
 
 impl Ping {
@@ -115,7 +115,7 @@ impl Ping {
 
     fn advance(&mut self) -> Result<Option<EchoOutcome>, PingError> {
         if let Some(outcome) = &self.repeated {
-            return Ok(outcome.try_recv().ok());
+            return Ok(outcome.get().cloned());
         }
         let Some(output) = self.process.poll()? else { return Ok(None) };
         match (self.variant.parse)(&output, self.request.addr) {

@@ -3,8 +3,7 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::net::IpAddr;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{self, Receiver};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use super::output::{self, Output};
@@ -15,12 +14,8 @@ use crate::net::dial::is_exhaustion;
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{child_process, clock};
 
-/// The maximum number of `ping` processes at once. Each takes two file descriptors in this process.
-const RUNNING_MAX: usize = 1024;
 /// The maximum number of bytes that are read from each of the program's output streams.
 const OUTPUT_BYTES_MAX: u64 = 4096;
-
-static RUNNING: AtomicUsize = AtomicUsize::new(0);
 
 /// A `ping` process. Dropping it kills and reaps the process.
 pub(super) struct Process {
@@ -31,9 +26,6 @@ impl Process {
     /// Starts the program from `PATH`. If it is not found there, tries the directory in which it is
     /// usually installed.
     pub(super) fn start(variant: &Variant, arguments: &[String]) -> Result<Process, PingError> {
-        if RUNNING.load(Ordering::Relaxed) >= RUNNING_MAX {
-            return Err(PingError::Exhausted(format!("{RUNNING_MAX} pings are already running")));
-        }
         let spawned = match spawn(variant.program, arguments) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 spawn(&format!("{}{}", variant.directory, variant.program), arguments)
@@ -41,7 +33,6 @@ impl Process {
             result => result,
         };
         let child = spawned.map_err(|error| explain_spawn_error(&error))?;
-        RUNNING.fetch_add(1, Ordering::Relaxed);
         Ok(Process { child })
     }
 
@@ -61,23 +52,23 @@ impl Process {
         }))
     }
 
-    /// Reads the output while the process is running, and sends the first outcome that it prints.
+    /// Reads the output while the process is running, and stores the first outcome that it prints.
     /// The thread that does so ends with the process at the latest.
     pub(super) fn watch(
         &mut self,
         destination: IpAddr,
-    ) -> Result<Receiver<EchoOutcome>, PingError> {
+    ) -> Result<Arc<OnceLock<EchoOutcome>>, PingError> {
         let stdout = self.child.stdout.take().expect("stdout is piped, and is read only once");
-        let (sender, receiver) = mpsc::channel();
+        let cell = Arc::new(OnceLock::new());
+        let shared = Arc::clone(&cell);
         let read = move || {
             let lines = BufReader::new(stdout.take(OUTPUT_BYTES_MAX)).lines();
             let outcome =
                 lines.map_while(Result::ok).find_map(|line| output::parse_line(&line, destination));
-            // Sending fails only if nobody waits for the outcome any more.
-            let _ = sender.send(outcome.unwrap_or(EchoOutcome::Lost));
+            shared.get_or_init(|| outcome.unwrap_or(EchoOutcome::Lost));
         };
         match threads::start("ping-output", STACK_BYTES, read) {
-            Ok(_) => Ok(receiver),
+            Ok(_) => Ok(cell),
             Err(error) => Err(PingError::Exhausted(error.to_string())),
         }
     }
@@ -88,7 +79,6 @@ impl Drop for Process {
         // Ignore errors, because the process may already have exited and been reaped.
         let _ = self.child.kill();
         let _ = self.child.wait();
-        RUNNING.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

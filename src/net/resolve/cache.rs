@@ -139,6 +139,13 @@ impl CachedName {
         matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
     }
 
+    pub(super) fn address_count(&self) -> Option<usize> {
+        match &self.answer {
+            Some((DnsAnswer::Addrs(ips), _)) => Some(ips.len()),
+            _ => None,
+        }
+    }
+
     /// Returns whether the cached addresses are recent enough to be used without waiting for a
     /// lookup.
     pub fn has_recent_addrs(&self, now: Mono) -> bool {

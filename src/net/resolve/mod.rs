@@ -14,14 +14,19 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use crate::base::units::{Host, HostPort};
+use crate::model::budget::Resource;
 use crate::model::{Failure, FailureKind, Mono};
-use crate::sys::clock;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
+use crate::sys::{budget, clock};
 use cache::CachedName;
 use queue::{LookupQueue, Ticket};
 
 /// The maximum number of concurrent lookups. Threads are only started when they are needed.
 pub const THREADS_MAX: usize = 128;
+const THREADS_MIN: usize = 4;
+/// The budget for probes has this many descriptors for each concurrent lookup. Lookups, which can't
+/// be cancelled and also serve alerts, take theirs from the reserve, and so use up to half of it.
+const DESCRIPTORS_PER_LOOKUP: usize = 6;
 /// The maximum number of cached names. When the cache is full, all names without a pending lookup
 /// are evicted.
 const NAMES_MAX: usize = 100_000;
@@ -61,19 +66,25 @@ impl ResolverState {
 impl Default for Resolver {
     /// Returns a resolver that uses the system's resolver for lookups.
     fn default() -> Self {
-        Resolver::with(confirm::lookup)
+        let descriptors = budget::ledger().capacity().of(Resource::Descriptors) as usize;
+        let threads = (descriptors / DESCRIPTORS_PER_LOOKUP).clamp(THREADS_MIN, THREADS_MAX);
+        Resolver::with_threads(Box::new(confirm::lookup), threads)
     }
 }
 
 impl Resolver {
     /// Returns a resolver that calls `lookup` instead of the system's resolver.
     pub fn with(lookup: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static) -> Self {
-        let state = ResolverState { names: HashMap::new(), queue: LookupQueue::new(THREADS_MAX) };
+        Resolver::with_threads(Box::new(lookup), THREADS_MAX)
+    }
+
+    fn with_threads(lookup: Box<Lookup>, threads: usize) -> Resolver {
+        let state = ResolverState { names: HashMap::new(), queue: LookupQueue::new(threads) };
         Resolver(Arc::new(Shared {
-            lookup: Box::new(lookup),
+            lookup,
             state: Mutex::new(state),
             lookup_finished: Condvar::new(),
-            pool: Pool::new("resolve", STACK_BYTES, THREADS_MAX),
+            pool: Pool::new("resolve", STACK_BYTES, threads),
         }))
     }
 
@@ -121,6 +132,12 @@ impl Resolver {
         let Some(host) = dns_name(address) else { return false };
         let state = self.wait_for_lookup(lock(&self.0.state), host, since, until);
         state.names.get(host).is_some_and(|entry| entry.has_moved(since, has_failed))
+    }
+
+    /// Returns the number of addresses that `address` has, or `None` if none are cached.
+    pub(crate) fn address_count(&self, address: &HostPort) -> Option<usize> {
+        let Some(host) = dns_name(address) else { return Some(1) };
+        lock(&self.0.state).names.get(host)?.address_count()
     }
 
     /// Records that `addr` accepted a connection, so that it is tried first from now on.

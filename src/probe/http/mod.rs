@@ -115,6 +115,9 @@ impl Chain<'_> {
         while let Some(open) = &mut result.connection {
             let began = clock::mono();
             let next = self.fetch(open, began, &mut result.sample.phases.first_byte);
+            if let Some(resource) = self.request.allowance.shortage() {
+                return Err(resource.shortage().to_string());
+            }
             result.sample.us += micros(clock::mono().since(began));
             if let Next::Finish(verdict) = next {
                 return Ok(verdict);
@@ -177,9 +180,12 @@ impl Chain<'_> {
         if !needs_body {
             return Next::Finish(self.navigation.evaluate_status(status));
         }
-        match content::examine(self.check, &mut response) {
+        match content::examine(self.check, &mut response, self.request.allowance) {
             Ok(()) => Next::Finish(Ok(None)),
             Err(ContentError::Read(error)) => self.fail(self.read_failure(error, "body")),
+            Err(ContentError::NoRoom(text)) => {
+                Next::Finish(Err(Failure { why: FailureKind::Local, text }))
+            }
             Err(ContentError::Unmet(failure)) => {
                 Next::Finish(Err(self.navigation.explain_content(status, failure)))
             }

@@ -76,6 +76,7 @@ fn probe(target: &Target) -> ProbeOutcome {
     let due = clock::mono();
     let request = ProbeRequest {
         resolver: &resolver,
+        allowance: &crate::probe::allowance::Allowance::of_test(),
         heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
         reach: &reach,
         target,
@@ -266,6 +267,7 @@ fn a_late_demand_for_a_client_certificate_counts_as_unsupported_tls() {
         navigation.redirect(302, b"https://h/", &Default::default(), clock::wall());
         let request = ProbeRequest {
             resolver: &Resolver::with(|_| Ok(Vec::new())),
+            allowance: &crate::probe::allowance::Allowance::of_test(),
             heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
             reach: &AddressFilter::parse([].into_iter(), [].into_iter()).unwrap(),
             target: &target,

@@ -18,7 +18,7 @@ impl Schedule {
         let Some(slot) = &mut self.slots[index] else {
             return;
         };
-        if slot.due.is_none_or(|due| due <= at) {
+        if slot.is_waiting || slot.due.is_none_or(|due| due <= at) {
             return;
         }
         if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {

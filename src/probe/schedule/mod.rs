@@ -4,30 +4,34 @@
 //! interval therefore never drifts, however long probes take. A tick that can't start within
 //! [`LATE_MAX`] or half the interval is skipped and counted. A target is never probed twice at once.
 //!
-//! Probes deviate from the grid for three reasons:
+//! Probes deviate from the grid for four reasons:
 //!
 //! - A result that differs from the previous one is confirmed by a few rechecks.
 //! - If a target does not respond, other hosts are probed early, to distinguish a failure of the
 //!   target from a failure of the agent's network.
 //! - Probes slow down where a firewall may limit the connection rate.
+//! - A probe that doesn't fit into the budget waits for its turn.
 
 mod extra_probes;
 mod rate_limit;
+mod waiting;
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, HashMap};
+use std::collections::{BinaryHeap, HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::crypto::sha256;
-
+use crate::base::memory;
+use crate::model::budget::Class;
 use crate::model::key::first_64_bits;
 use crate::model::record::{Body, SkipReason};
-use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros};
+use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros, millis};
 
 pub(crate) use rate_limit::ConnectOutcome;
 use rate_limit::{PortLoad, Ports};
+pub(crate) use waiting::Demand;
 
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
@@ -48,6 +52,10 @@ const AHEAD_DIVISOR: u32 = 200;
 /// probe took longer, that duration is used instead. Either way, the estimate is capped at the
 /// target's timeout.
 const RECHECK_TAKES: Duration = Duration::from_secs(3);
+/// A successful probe that takes less than this counts as [`Class::Quick`].
+const QUICK_MAX: Duration = Duration::from_secs(1);
+/// The capacity that the queue of events keeps while it is empty.
+const EVENTS_KEPT: usize = 16;
 
 /// A probe that is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,6 +71,17 @@ pub struct Job {
     /// The index of the target's slot in the schedule.
     pub slot: usize,
     phase: Mono,
+    pub(crate) class: Class,
+    pub(crate) demand: Demand,
+}
+
+/// A record that is waiting to be written. A new configuration has one for each target, so this is
+/// much smaller than a [`Body`].
+#[derive(Debug)]
+enum Event {
+    Began { target: Arc<Target>, interval_ms: u32, resumed: bool },
+    Ended(Arc<Target>),
+    Skip { target: Arc<Target>, count: u32, why: SkipReason },
 }
 
 /// The scheduling state of one target.
@@ -77,6 +96,11 @@ struct Slot {
     is_first: bool,
     /// Whether the last probe succeeded.
     was_ok: bool,
+    /// Whether the last probe took less than [`QUICK_MAX`].
+    was_quick: bool,
+    demand: Demand,
+    /// Whether a probe is queued for the budget. `due` is then the next tick that it would miss.
+    is_waiting: bool,
 
     /// The number of extra probes still to be made to confirm a change of state.
     rechecks: u32,
@@ -93,7 +117,7 @@ struct Slot {
     has_turn: bool,
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
-    announced_interval: Duration,
+    announced_interval_ms: u32,
 }
 
 /// The scheduling state of all targets, with a queue ordered by due time.
@@ -112,7 +136,8 @@ pub struct Schedule {
     ports: Ports,
     /// Events waiting to be recorded: targets that were added or removed, skipped probes and
     /// interval changes.
-    events: Vec<Body>,
+    events: VecDeque<Event>,
+    waiting: waiting::Queues,
 }
 
 impl Schedule {
@@ -121,10 +146,10 @@ impl Schedule {
     ///
     /// Unchanged targets keep their probe times and any running probe. A changed target is treated
     /// as removed and added again.
-    pub fn replace(&mut self, targets: Vec<Target>, resumed: bool, now: Mono) {
+    pub fn replace(&mut self, mut targets: Vec<Target>, resumed: bool, now: Mono) {
         let mut old_slots = std::mem::take(&mut self.slots);
         self.slots.resize_with(targets.len().max(old_slots.len()), || None);
-        let mut old_indices: HashMap<Name, usize> = HashMap::new();
+        let mut old_indices: HashMap<Name, usize> = HashMap::with_capacity(old_slots.len());
         for (index, slot) in old_slots.iter().enumerate() {
             if let Some(slot) = slot {
                 old_indices.insert(slot.target.name.clone(), index);
@@ -132,29 +157,35 @@ impl Schedule {
         }
 
         let mut added = Vec::new();
-        for target in targets.into_iter().map(Arc::new) {
+        for target in targets.drain(..).map(Arc::new) {
             if let Some(&index) = old_indices.get(&target.name) {
                 match old_slots[index].take() {
                     Some(slot) if has_same_probe(&slot.target, &target) => {
                         self.slots[index] = Some(Slot { target, ..slot });
                         continue;
                     }
-                    Some(slot) => self.events.push(ended_event(&slot.target)),
+                    Some(slot) => self.events.push_back(Event::Ended(slot.target)),
                     None => {}
                 }
             }
             added.push(target);
         }
+        memory::release(targets);
 
         // Emit the events for removed targets before those for added ones, so that a renamed target
         // never appears under both names at once.
-        self.events.extend(old_slots.iter().flatten().map(|slot| ended_event(&slot.target)));
+        for slot in old_slots.drain(..).flatten() {
+            self.events.push_back(Event::Ended(slot.target));
+        }
+        memory::release(old_slots);
         let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
-        for (slot, target) in free_slots.zip(added) {
-            self.events.push(began_event(&target, target.interval, resumed));
-            *slot = Some(Slot::new(target, spread, now));
+        for (slot, target) in free_slots.zip(added.drain(..)) {
+            let new = slot.insert(Slot::new(target, spread, now));
+            self.events.push_back(new.began(resumed));
         }
+        memory::release(added);
+        self.drop_obsolete_waiting();
         self.rebuild_indices();
     }
 
@@ -226,10 +257,27 @@ impl Schedule {
         first.into_iter().chain(second)
     }
 
-    /// Takes the pending events for the caller to record, such as skipped probes and the start or
-    /// end of a target's probing.
-    pub fn take_events(&mut self) -> Vec<Body> {
-        std::mem::take(&mut self.events)
+    /// Takes the oldest pending event for the caller to record, such as skipped probes or the start
+    /// or end of a target's probing.
+    pub(crate) fn next_event(&mut self) -> Option<Body> {
+        let Some(event) = self.events.pop_front() else {
+            self.events.shrink_to(EVENTS_KEPT);
+            return None;
+        };
+        Some(match event {
+            Event::Began { target, interval_ms, resumed } => Body::Began {
+                target: target.name.clone(),
+                address: target.address.clone(),
+                interval: Duration::from_millis(interval_ms.into()),
+                resumed,
+            },
+            Event::Ended(target) => {
+                Body::Ended { target: target.name.clone(), address: target.address.clone() }
+            }
+            Event::Skip { target, count, why } => {
+                Body::Skip { target: target.name.clone(), count: count.into(), why }
+            }
+        })
     }
 
     /// Removes and returns the next probe, if one is due. Probes that are too far overdue to start
@@ -244,7 +292,11 @@ impl Schedule {
             };
             slot.due = None;
 
-            if let Some(until) = slot.port.and_then(|port| self.ports.paused_until(port, now)) {
+            if slot.is_waiting {
+                self.skip(index, due, now, SkipReason::Host);
+            } else if let Some(until) =
+                slot.port.and_then(|port| self.ports.paused_until(port, now))
+            {
                 self.skip(index, due, until, SkipReason::Busy);
             } else if now > slot.latest_start(due) {
                 self.skip(index, due, now, reason);
@@ -259,6 +311,8 @@ impl Schedule {
                     retries: slot.allowed_retries(&self.ports, now),
                     slot: index,
                     phase: slot.phase,
+                    class: slot.class(),
+                    demand: slot.demand,
                 });
             }
         }
@@ -324,10 +378,11 @@ impl Schedule {
             return;
         };
         slot.is_backing_off = slot.needs_backoff(&self.ports, now);
-        let interval = slot.effective_interval(&self.ports, now);
-        if interval != slot.announced_interval {
-            slot.announced_interval = interval;
-            self.events.push(began_event(&slot.target, interval, true));
+        slot.was_quick = now.since(job.started) < QUICK_MAX;
+        let interval_ms = interval_ms(slot.effective_interval(&self.ports, now));
+        if interval_ms != slot.announced_interval_ms {
+            slot.announced_interval_ms = interval_ms;
+            self.events.push_back(slot.began(true));
         }
 
         let tick = slot.next_tick(job.due);
@@ -365,8 +420,8 @@ impl Schedule {
         let interval_us = micros(slot.target.interval);
         let next = slot.next_tick(due);
         let also_late = micros(now.since(slot.latest_start(next))).div_ceil(interval_us);
-        let target = slot.target.name.clone();
-        self.events.push(Body::Skip { target, count: 1 + also_late, why: reason });
+        let count = u32::try_from(1 + also_late).unwrap_or(u32::MAX);
+        self.events.push_back(Event::Skip { target: Arc::clone(&slot.target), count, why: reason });
         self.set_due(index, Mono(next.0 + also_late * interval_us));
     }
 }
@@ -383,19 +438,42 @@ impl Slot {
         } else {
             None
         };
+        let hash = name_hash(&target.name);
         Slot {
-            phase: now.after(offset(&target.name, target.interval)),
-            due: Some(now.after(offset(&target.name, target.interval.min(spread)))),
+            phase: now.after(offset(hash, target.interval)),
+            due: Some(now.after(offset(hash, target.interval.min(spread)))),
             is_first: true,
             was_ok: true,
+            was_quick: false,
+            demand: Demand::default(),
+            is_waiting: false,
 
             rechecks: 0,
             port,
             refusals: 0,
             is_backing_off: false,
             has_turn: false,
-            announced_interval: target.interval,
+            announced_interval_ms: interval_ms(target.interval),
             target,
+        }
+    }
+
+    /// Returns the event that announces the target's current interval.
+    fn began(&self, resumed: bool) -> Event {
+        let interval_ms = self.announced_interval_ms;
+        Event::Began { target: Arc::clone(&self.target), interval_ms, resumed }
+    }
+
+    /// Returns the class in which the target's next probe competes for the budget.
+    fn class(&self) -> Class {
+        if self.rechecks > 0 {
+            Class::Confirming
+        } else if !self.was_ok {
+            Class::Failing
+        } else if self.was_quick {
+            Class::Quick
+        } else {
+            Class::Slow
         }
     }
 
@@ -497,12 +575,8 @@ pub fn host_no(host: &impl Hash) -> u64 {
     hasher.finish()
 }
 
-fn ended_event(target: &Target) -> Body {
-    Body::Ended { target: target.name.clone(), address: target.address.clone() }
-}
-
-fn began_event(target: &Target, interval: Duration, resumed: bool) -> Body {
-    Body::Began { target: target.name.clone(), address: target.address.clone(), interval, resumed }
+fn interval_ms(interval: Duration) -> u32 {
+    u32::try_from(millis(interval)).unwrap_or(u32::MAX)
 }
 
 /// Returns whether two targets are equal apart from their `recheck` settings, which control the
@@ -516,11 +590,13 @@ fn has_same_probe(a: &Arc<Target>, b: &Arc<Target>) -> bool {
     adjusted == **b
 }
 
-/// Maps a name to a deterministic offset within `range`, using the first 64 bits of its hash, so
-/// that targets are spread evenly.
-fn offset(name: &Name, range: Duration) -> Duration {
-    let hash = u128::from(first_64_bits(&sha256(name.as_str().as_bytes())));
-    Duration::from_micros(((hash * u128::from(micros(range))) >> 64) as u64)
+fn name_hash(name: &Name) -> u64 {
+    first_64_bits(&sha256(name.as_str().as_bytes()))
+}
+
+/// Maps the hash of a name to an offset within `range`, so that targets are spread evenly.
+fn offset(hash: u64, range: Duration) -> Duration {
+    Duration::from_micros(((u128::from(hash) * u128::from(micros(range))) >> 64) as u64)
 }
 
 #[cfg(test)]

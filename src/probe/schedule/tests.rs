@@ -7,6 +7,12 @@ use crate::model::{ProbeSettings, Recheck};
 const MS: u64 = 1000;
 const S: u64 = 1000 * MS;
 
+impl Schedule {
+    pub fn take_events(&mut self) -> Vec<Body> {
+        std::iter::from_fn(|| self.next_event()).collect()
+    }
+}
+
 fn target(name: &str, interval_ms: u64) -> Target {
     let interval = Duration::from_millis(interval_ms);
     let (name, address) = (name.parse().unwrap(), "127.0.0.1:80".parse().unwrap());

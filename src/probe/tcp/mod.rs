@@ -2,6 +2,10 @@
 //!
 //! A failed probe is a result, not an error. The reported time includes neither the pauses between
 //! attempts nor closing the connection.
+//!
+//! Thousands of threads may be waiting for a connection, and each keeps the pages of stack that it
+//! has touched. The steps that follow the first attempt are therefore separate functions that are
+//! never inlined.
 
 pub(crate) mod interactive;
 pub(crate) mod legacy_tls;
@@ -31,9 +35,12 @@ use crate::sys::clock;
 /// shorter than `SCRIPT_TIMEOUT`, so that an unreachable host is detected sooner.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A probe's result and its open connection, or the resource that this host lacked.
+type Probed = Result<(Sample, Option<OpenConnection>), String>;
+
 /// A callback that probes the target's current addresses. Its argument is the time at which the
 /// probe was due.
-type ProbeOnce<'a> = &'a mut dyn FnMut(Mono) -> Result<(Sample, Option<OpenConnection>), String>;
+type ProbeOnce<'a> = &'a mut dyn FnMut(Mono) -> Probed;
 
 /// Runs a scheduled probe, and closes its connection gracefully.
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
@@ -44,6 +51,7 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
 
 /// Closes the connection of a scheduled probe gracefully, and records the closing time in the
 /// probe's result.
+#[inline(never)]
 pub(super) fn finish(
     request: ProbeRequest<'_>,
     mut sample: Sample,
@@ -89,7 +97,23 @@ pub(super) fn repeat_if_moved(
     probe: ProbeOnce<'_>,
 ) -> Result<(Sample, Option<OpenConnection>), String> {
     let started = clock::mono();
-    let (sample, open) = probe(due)?;
+    let first = probe(due);
+    if target.address.literal().is_some() {
+        return first;
+    }
+    repeat_after(first, resolver, target, started, probe)
+}
+
+/// Returns the `first` outcome of a probe that began at `started`, unless the host has moved.
+#[inline(never)]
+fn repeat_after(
+    first: Probed,
+    resolver: &Resolver,
+    target: &Target,
+    started: Mono,
+    probe: ProbeOnce<'_>,
+) -> Probed {
+    let (sample, open) = first?;
     if sample.tries == 0 {
         return Ok((sample, open));
     }
@@ -124,7 +148,14 @@ pub fn probe_once(
 ) -> Result<(Sample, Option<OpenConnection>), String> {
     let probe = Probe { resolver, reach, target, due, started: clock::mono() };
     let offer = legacy_tls::first_offer(target);
-    let (mut sample, mut open) = probe.attempt(retries, offer)?;
+    retry_with_all_ciphers(probe.attempt(retries, offer), &probe, offer)
+}
+
+/// Returns the `first` outcome of a probe, unless the server rejected the ciphers in `offer`.
+#[inline(never)]
+fn retry_with_all_ciphers(first: Probed, probe: &Probe<'_>, offer: Offer) -> Probed {
+    let target = probe.target;
+    let (mut sample, mut open) = first?;
     if offer == Offer::Full {
         if !sample.ok() {
             legacy_tls::forget(target);
@@ -268,9 +299,6 @@ fn is_expected(want: Want, kind: FailureKind) -> bool {
 }
 
 /// Runs the target's script on a new connection.
-///
-/// This is never inlined, so that its variables take no stack space in the many threads that may be
-/// waiting for a connection.
 #[inline(never)]
 fn run_script(
     connection: &mut Connection,
@@ -523,6 +551,7 @@ mod tests {
             stream.read_to_end(&mut Vec::new())
         });
         let request = ProbeRequest {
+            allowance: &crate::probe::allowance::Allowance::of_test(),
             heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
             resolver: &Resolver::default(),
             reach: &AddressFilter::default(),

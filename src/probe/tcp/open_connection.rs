@@ -10,9 +10,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::model::Mono;
+use crate::model::budget::{Class, Cost};
 use crate::net::connection::Connection;
 use crate::net::graceful_close::CloseStep;
 use crate::net::stream::TimedStream;
+use crate::sys::budget::Permit;
 use crate::sys::clock;
 use crate::sys::threads::{self, lock};
 
@@ -22,9 +24,8 @@ pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing a connection. It is long because closing may wait for the server's
 /// greeting, which some servers send only after a reverse DNS lookup of the client.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum number of connections that may be closing in the background. Connections beyond this
-/// limit or `BACKGROUND_PER_SERVER_MAX` are dropped after [`CLOSE_WAIT`].
-const BACKGROUND_MAX: usize = 256;
+/// Maximum number of connections to one server that may be closing in the background. Connections
+/// beyond this limit or the budget are dropped after [`CLOSE_WAIT`].
 const BACKGROUND_PER_SERVER_MAX: usize = 32;
 /// How long to wait for a greeting from a server that is not known to send one. Twice the connect
 /// time is added to this wait.
@@ -131,15 +132,16 @@ impl OpenConnection {
     /// are already closing, or no thread can be started, the connection is dropped instead.
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
-        // Reserve half of the background threads for connections that still have to send a quit
-        // command. Other connections are limited to the remaining half.
         let may_send =
             self.stage == CloseStage::Goodbye && self.connection.graceful_close.may_send();
-        let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };
+        let class = if may_send { Class::Goodbye } else { Class::Draining };
+        let Ok(permit) = Permit::take(class, Cost::THREAD.plus(Cost::DESCRIPTOR)) else {
+            return;
+        };
 
         let mut closing = lock(&BACKGROUND);
         let to_this_server = closing.iter().filter(|other| **other == addr).count();
-        if to_this_server >= BACKGROUND_PER_SERVER_MAX || closing.len() >= limit {
+        if to_this_server >= BACKGROUND_PER_SERVER_MAX {
             return;
         }
         closing.push(addr);
@@ -148,6 +150,7 @@ impl OpenConnection {
         let started = threads::start("leave", STACK_BYTES, move || {
             self.advance(deadline, CloseStage::Drain);
             release_background_slot(addr);
+            drop((self, permit));
         });
         if started.is_err() {
             release_background_slot(addr);

@@ -22,6 +22,7 @@ use crate::sys::log;
 pub mod ca_store;
 #[cfg(not(test))]
 pub mod disk;
+mod limits;
 mod lock;
 mod mount_watch;
 mod procfs;
@@ -48,6 +49,7 @@ const EDIT_LOCK_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const HOST_NAME_BYTES_MAX: usize = 4096;
 
 pub use disk::FileMetadata as Stamp;
+pub(crate) use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
 pub(crate) use procfs::own_lans;

@@ -45,8 +45,12 @@ pub fn open_files_limit() -> Option<f64> {
 }
 
 fn read_proc_self(name: &str) -> String {
-    let path = Path::new("/proc/self").join(name);
-    let bytes = read_bounded(&path, FILE_BYTES_MAX).unwrap_or_default();
+    read_text(&Path::new("/proc/self").join(name))
+}
+
+/// Returns the text of a file of the kernel, or an empty string if it can't be read.
+pub(super) fn read_text(path: &Path) -> String {
+    let bytes = read_bounded(path, FILE_BYTES_MAX).unwrap_or_default();
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -117,10 +121,14 @@ fn cpu_seconds(stat: &str) -> Option<f64> {
     Some((user_ticks + system_ticks) as f64 / TICKS_PER_S)
 }
 
-/// Returns the first number on the line that begins with `key`.
 fn number(text: &str, key: &str) -> Option<f64> {
+    whole_number(text, key).map(|number| number as f64)
+}
+
+/// Returns the first number on the line that begins with `key`.
+pub(super) fn whole_number(text: &str, key: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(key))?;
-    line.split_whitespace().next()?.parse().ok().map(|number: u64| number as f64)
+    line.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ fn a_probe_waits_for_no_others_and_is_told_if_they_are_too_many() {
         others.extend(wait_for_silent(http, silent.1, 1));
         Some(get(http, &healthy)).filter(|got| got.status != 200)
     });
-    refused.status(503).has("too many probes in progress (limit: 100)");
+    refused.status(503).has("too many probes in progress: not enough file descriptors");
     // Whoever watches the agent still gets an answer.
     get(http, "/metrics").status(200).has("tcpmon_build_info{program=\"tcpmon-agent\"");
 }

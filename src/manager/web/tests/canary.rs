@@ -85,6 +85,7 @@ fn collect_echoes() -> Echoes {
         let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
         let outcome = crate::probe::run(ProbeRequest {
             resolver: &resolver,
+            allowance: &crate::probe::allowance::Allowance::of_test(),
             heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
             reach: &AddressFilter::default(),
             target: &fleet.resolved(&fleet.targets[0]),

@@ -7,7 +7,6 @@
 mod json_keys;
 mod warnings;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::headers::{read_headers, write_members};
@@ -207,29 +206,31 @@ impl Preset {
         environment: Environment<'_>,
     ) -> Result<HttpCheck, String> {
         check.headers = self.expand_headers(environment)?;
-        let mut secrets = BTreeSet::new();
+        let mut secrets = Vec::new();
         for (template, header) in self.http.headers.iter().zip(&check.headers) {
             if template.value.has_variables() && is_plain_header(&header.name) {
-                secrets.insert(header.value.expose().to_string());
+                secrets.push(header.value.expose().to_string());
             }
         }
 
         let path = FreeText(&check.path).expand(environment, &mut |before, value| {
             let encoded = encode_for_path(before, &value);
-            secrets.insert(value);
+            secrets.push(value);
             encoded
         });
         check.path = check_path(&path.map_err(|missing| missing.to_string())?)
             .map_err(|_| "the path is too long with the values of its variables")?;
         if let Some(body) = &mut check.request_body {
             let text = FreeText(body.expose()).expand(environment, &mut |_, value| {
-                secrets.insert(value.clone());
+                secrets.push(value.clone());
                 value
             });
             *body = parse_request_body(&text.map_err(|missing| missing.to_string())?)
                 .map_err(|_| "the request body is too long with the values of its variables")?;
         }
 
+        secrets.sort_unstable();
+        secrets.dedup();
         if secrets.len() > SECRETS_MAX {
             return Err(format!("the request has more than {SECRETS_MAX} variables"));
         }

@@ -4,6 +4,7 @@
 //! JSON is kept in memory. If a body is compressed or too large, or its character set could hide
 //! the text, the result is unknown rather than down.
 
+mod buffer;
 mod charset;
 mod json_body;
 mod search;
@@ -16,6 +17,8 @@ use crate::model::http::HttpCheck;
 use crate::model::{Failure, FailureKind};
 use crate::net::http::exchange::Response;
 use crate::net::http::message::{Framing, Headers, MessageError};
+use crate::probe::allowance::Allowance;
+use buffer::BodyBuffer;
 use charset::{Charset, DECLARATION_BYTES_MAX, Utf8Validator, encode_latin1};
 use search::StreamSearch;
 
@@ -27,6 +30,8 @@ pub(super) enum ContentError {
     Read(MessageError),
     /// The body fails the check, or can't be evaluated.
     Unmet(Failure),
+    /// The budget has no room for the body.
+    NoRoom(String),
 }
 
 impl From<MessageError> for ContentError {
@@ -90,21 +95,27 @@ impl<'a> TextSearch<'a> {
 pub(super) fn examine<S: BufRead>(
     check: &HttpCheck,
     response: &mut Response<S>,
+    allowance: &Allowance,
 ) -> Result<(), ContentError> {
     let has_json = check.needs_json();
     let limit = if has_json { JSON_BYTES_MAX } else { SEARCHED_BYTES_MAX };
     require_uncompressed(check, &response.headers)?;
-    if has_json && matches!(response.headers.framing()?, Framing::Length(len) if len > limit as u64)
-    {
-        return Err(too_large(limit));
+    let mut buffered =
+        BodyBuffer::new(if has_json { JSON_BYTES_MAX } else { DECLARATION_BYTES_MAX }, allowance);
+    if has_json {
+        match response.headers.framing()? {
+            Framing::Length(len) if len > limit as u64 => return Err(too_large(limit)),
+            Framing::Length(len) => {
+                buffered.set_length(len as usize).map_err(ContentError::NoRoom)?
+            }
+            Framing::Chunked | Framing::Unmarked => {}
+        }
     }
 
     let declared = response.headers.get("content-type").and_then(Charset::from_parameter);
     let mut required = check.body.as_deref().map(|text| TextSearch::new(text, declared.as_ref()));
     let mut forbidden =
         check.body_absent.as_deref().map(|text| TextSearch::new(text, declared.as_ref()));
-    let buffered_max = if has_json { JSON_BYTES_MAX } else { DECLARATION_BYTES_MAX };
-    let mut buffered = Vec::new();
     let mut len = 0;
     // A body without a declared character set is searched as UTF-8 and Latin-1. If the forbidden text
     // has no Latin-1 form, its absence therefore proves something only in valid UTF-8.
@@ -118,7 +129,7 @@ pub(super) fn examine<S: BufRead>(
             break;
         }
         len += piece.len();
-        buffered.extend_from_slice(&piece[..piece.len().min(buffered_max - buffered.len())]);
+        buffered.append(piece).map_err(ContentError::NoRoom)?;
         for search in required.iter_mut().chain(&mut forbidden) {
             search.feed(piece);
         }
@@ -137,6 +148,7 @@ pub(super) fn examine<S: BufRead>(
         }
     }
 
+    let buffered = buffered.bytes();
     let start = &buffered[..buffered.len().min(DECLARATION_BYTES_MAX)];
     let charset = Charset::from_byte_order_mark(start)
         .or(declared)
@@ -152,7 +164,7 @@ pub(super) fn examine<S: BufRead>(
         }
     }
     if has_json {
-        json_body::examine(check, &buffered, charset)?;
+        json_body::examine(check, buffered, charset)?;
     }
     if charset.is_none() && utf8.is_some_and(|utf8| !utf8.is_valid()) {
         return Err(unknown("it isn't UTF-8, and declares no character set"));

@@ -11,10 +11,11 @@ fn outcome_of(options: &str, response: impl BufRead) -> String {
     let target = target("h:80", "", options);
     let mut response = Response::read(response, "GET").unwrap();
     response.read_headers().unwrap();
-    match examine(check_of(&target), &mut response) {
+    match examine(check_of(&target), &mut response, &Allowance::of_test()) {
         Ok(()) => "up".to_string(),
         Err(ContentError::Unmet(failure)) => format!("{}: {}", failure.why, failure.text),
         Err(ContentError::Read(error)) => format!("{error:?}"),
+        Err(ContentError::NoRoom(text)) => text,
     }
 }
 
