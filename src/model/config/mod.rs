@@ -38,7 +38,7 @@ pub use fleet::{
     missing_key_message, parse_fleet, parse_service_list,
 };
 pub(crate) use fleet::{Location, Outcome, Placements, Sighting, WrittenSecrets};
-pub(crate) use fleet::{NO_PORT, default_name_for, misspelled_scheme};
+pub(crate) use fleet::{NO_PORT, default_name_for, misspelled_scheme, parse_list};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,

@@ -7,7 +7,7 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::text::encoding;
 use crate::base::units::format_size;
 use crate::model::Name;
-use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_service_list};
+use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
 /// [`FLEET_BYTES_MAX`] bytes.
@@ -31,11 +31,9 @@ pub(super) fn read_list(input: impl Read) -> Result<String> {
 ///
 /// Fails if the text doesn't look like a list of targets. The caller must then discard `fleet`.
 pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> Result<AddOutcome> {
-    let mut rows = parse_service_list(list);
-    for row in &mut rows {
-        row.group = group.cloned();
-    }
-    let mut outcome = add_rows(fleet, &rows);
+    let imported = parse_list(list, fleet, group).map_err(Error::new)?;
+    let mut outcome = add_rows(fleet, &imported.services);
+    outcome.ignored = imported.ignored;
     // If most lines of a list are valid, skip the invalid ones. Otherwise the input is probably
     // not a list of targets at all, so fail and show only the first error.
     if outcome.added.len() + outcome.present.len() > outcome.invalid {
@@ -44,5 +42,9 @@ pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> R
     if outcome.invalid > 0 {
         outcome.skipped.truncate(1);
     }
-    outcome.require_none_skipped()
+    if outcome.skipped.is_empty() {
+        Ok(outcome)
+    } else {
+        Err(Error::new(outcome.skipped.join("\n")))
+    }
 }

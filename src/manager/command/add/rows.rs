@@ -32,6 +32,8 @@ pub struct AddOutcome {
     pub(super) skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     pub(super) invalid: usize,
+    /// Lines that name the columns, values and lines of a list that were not used.
+    pub(super) ignored: Vec<String>,
     /// The sites to suggest as values for `--group`. A site is a group that has its own agents. The
     /// list is empty if every added target already belongs to a site.
     sites: Vec<Name>,
@@ -62,7 +64,7 @@ pub struct AddOutcome {
 impl AddOutcome {
     /// Returns hints about anything in the new targets that may surprise the user.
     pub(crate) fn hints(&self) -> Vec<String> {
-        let mut hints = Vec::new();
+        let mut hints = self.ignored.clone();
         if !self.renamed.is_empty() {
             let renamed = format_list(&self.renamed, LISTED_NAMES_MAX);
             hints.push(format!("a name can have only Latin letters, so {renamed}; to change a name, run: set NAME name=NEW"));
@@ -99,9 +101,12 @@ impl AddOutcome {
 impl fmt::Display for AddOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} added, {} already present", self.added.len(), self.present.len())?;
-        if !self.skipped.is_empty() {
-            let reasons = format_list(&self.skipped, LISTED_NAMES_MAX);
-            write!(f, ", {} left out: {reasons}", self.skipped.len())?;
+        match self.skipped.len() {
+            0 => {}
+            count @ ..=LISTED_NAMES_MAX => {
+                write!(f, ", {count} left out: {}", self.skipped.join(", "))?
+            }
+            count => write!(f, ", {count} left out:\n  {}", self.skipped.join("\n  "))?,
         }
         if !self.added.is_empty() {
             write!(f, "\nnew: {}", format_list(&self.added, LISTED_NAMES_MAX))?;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use super::list::read_list;
+use super::list::{add_list, read_list};
 use super::{add_rows, parse_typed_targets};
 use crate::model::config::{FLEET_BYTES_MAX, Fleet, KeyRule, parse_service_list};
 
@@ -303,4 +303,154 @@ fn a_pinged_host_wins_over_an_unused_url_field() {
     let mut fleet = Fleet::default();
     add_rows(&mut fleet, &parse_service_list(list));
     assert_eq!(fleet.targets[0].full_address().to_string(), "ping://10.0.0.1");
+}
+
+/// Imports `list` twice into a fleet with two groups. Returns the new targets, each with its group
+/// and preset, and what the first import printed.
+fn imported(list: &str, group: Option<&str>) -> Result<(String, String), String> {
+    let text = r#"{"groups":[{"name":"bakery","title":"Bäckerei am Markt"},{"name":"dental-office"}],
+        "targets":["old 10.9.9.9:443"]}"#;
+    let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let group = group.map(|group| group.parse().unwrap());
+    let outcome = add_list(&mut fleet, list, group.as_ref()).map_err(|error| error.to_string())?;
+    let again = add_list(&mut fleet, list, group.as_ref()).unwrap();
+    assert_eq!((again.added.len(), &again.skipped), (0, &outcome.skipped), "{list}");
+
+    let mut targets = Vec::new();
+    for target in &fleet.targets[1..] {
+        let mut words = vec![target.name.to_string(), target.full_address().to_string()];
+        words.extend(target.group.as_ref().map(|group| format!("in {group}")));
+        let line = crate::model::config::settings(target);
+        let checks = line
+            .into_iter()
+            .filter(|[key, value, _]| matches!(key.as_str(), "tls" | "script") && value != "-");
+        words.extend(checks.map(|[key, value, _]| format!("{key}={value}")));
+        targets.push(words.join(" "));
+    }
+    Ok((targets.join(", "), outcome.to_string()))
+}
+
+#[test]
+fn a_group_column_counts_if_it_names_an_existing_group() {
+    let both = "nas 10.0.0.7:445 in bakery, dental-office-nas 10.0.0.7:445 in dental-office";
+    for (list, group, expected, note) in [
+        (
+            "name,address,group\nnas,10.0.0.7:445,bakery\nnas,10.0.0.7:445,dental-office",
+            None,
+            both,
+            "",
+        ),
+        (
+            "Customer;Site;Device;IP;Port\nBäckerei am Markt;;nas;10.0.0.7;445\n;Dental Office;nas;10.0.0.7;445",
+            None,
+            both,
+            "",
+        ),
+        ("Name,Host group,Host,Port\nnas,bakery,h,445", None, "nas h:445 in bakery", ""),
+        (
+            "name,address,Site\nnas,10.0.0.7:445,bakery",
+            Some("other"),
+            "nas 10.0.0.7:445 in other",
+            "ignored columns and keys: \"Site\"",
+        ),
+        (
+            "name,address,Customer\nnas,10.0.0.7:445,Acme\ndisk,10.0.0.7:445,Beta",
+            None,
+            "nas 10.0.0.7:445",
+            "0 already present, 1 left out: disk has the same private address",
+        ),
+        ("name,address,Customer\nnas,h:445,Acme", None, "nas h:445", "no such group: \"Acme\""),
+    ] {
+        let (targets, output) = imported(list, group).unwrap();
+        assert_eq!(targets, expected, "{list}");
+        assert!(output.contains(note) && output.contains("ignored") != note.is_empty(), "{output}");
+    }
+}
+
+#[test]
+fn a_type_column_chooses_a_preset_and_its_port() {
+    for (row, expected, note) in [
+        ("web;h;443;HTTPS", "web h:443 script=https", ""),
+        ("Web server;webserver;;https", "Web-server webserver:443 script=https", ""),
+        (
+            "Web portal;portal.example.org;;https",
+            "Web-portal portal.example.org:443 script=https",
+            "",
+        ),
+        ("web;h:8080;;HTTP", "web h:8080 script=http", ""),
+        ("web;h;443;HTTP", "web h:443 script=https", ""),
+        ("mail;h;993;IMAP", "mail h:993 tls=true script=imap", ""),
+        ("db;h;6379;Redis", "db h:6379 script=redis", ""),
+        ("web;h;22, 443;HTTPS", "web h:22, web-HTTPS h:443 script=https", ""),
+        ("db;h;5432;TCP", "db h:5432", ""),
+        ("pc;h;3389;RDP", "pc h:3389", "no preset for this type: \"RDP\""),
+        ("old;10.9.9.9;443;HTTPS", "", "1 already present"),
+    ] {
+        let (targets, output) = imported(&format!("Name;Host;Port;Type\n{row}"), None).unwrap();
+        assert_eq!(targets, expected, "{row}");
+        assert!(output.contains(note), "{output}");
+        assert!(!note.is_empty() || !output.contains("ignored"), "{output}");
+    }
+}
+
+#[test]
+fn the_output_accounts_for_every_entry_column_and_line() {
+    let endpoints = "\
+ui:
+  title: Status
+endpoints:
+  - name: Shop - front, north
+    url: \"https://shop.example.org/\"  # the public one
+    headers:
+      Authorization: hunter2
+    conditions:
+      - \"[STATUS] == 401\"
+      - \"[BODY].host == db\"
+  - url: tcp://db.example.org:5432
+    name: Shop - db
+  - name: nightly job
+    token: hunter2
+  - {name: names, type: dns, hostname: example.org, port: 53}
+  - {name: nas, url: 'https://', hostname: nas.lan, port: 445, dns_resolve_server: 10.0.0.53}";
+    let (targets, output) = imported(endpoints, None).unwrap();
+    let expected = "Shop-front-north shop.example.org:443 script=https, \
+        Shop-db db.example.org:5432, nas nas.lan:445";
+    assert_eq!(targets, expected);
+    for part in [
+        "2 left out: nightly job has no host, example.org is a DNS query",
+        r#"keys: "ui", "headers", "conditions", "token", "dns_resolve_server";"#,
+    ] {
+        assert!(output.contains(part) && !output.contains("hunter2"), "{output}");
+    }
+
+    let udp: String = (1..=12).map(|number| format!("t{number};h;123;;\n")).collect();
+    let table = format!("Our devices\nName;Host;Port;Owner;Spare\nweb;h;80;Ann;\n{udp}");
+    let (_, output) = imported(&table, None).unwrap();
+    for part in ["\n  t12 is UDP\n", "keys: \"Owner\";", "ignored lines: \"Our devices\""] {
+        assert!(output.contains(part), "{output}");
+    }
+}
+
+#[test]
+fn a_structure_that_is_not_understood_is_refused() {
+    for (text, reason) in [
+        (
+            "apiVersion: monitoring.coreos.com/v1\nkind: Probe\nmetadata:\n  name: shop\nspec:\n  prober:\n    url: exporter:9115\n  targets:\n    staticConfig:\n      static:\n      - https://shop.example.org",
+            "Kubernetes",
+        ),
+        ("shop:\n  prober:\n    url: exporter:9115\n  name: shop", "not understood"),
+        ("modules:\n  http_2xx:\n    prober: http", "not understood"),
+        (r#"{"shop": {"address": "h:443"}}"#, "not understood"),
+        ("- name: a\n  url: h:1\n    port: 2", "line 3"),
+        ("[{\"name\": \"a\", \"url\": \"h:1\"},\n{\"name\": ", "line 2"),
+    ] {
+        let error = imported(text, None).unwrap_err();
+        assert!(error.contains(reason), "{text}: {error}");
+    }
+    // These only resemble YAML.
+    for list in
+        ["nas: h:445\nweb: h:80", "- nas: h:445\n- web: h:80", "Ours:\n- nas: h:445\n- web: h 80"]
+    {
+        assert_eq!(imported(list, None).unwrap().0, "nas h:445, web h:80", "{list}");
+    }
 }

@@ -49,7 +49,7 @@ pub(crate) use catalogue::{
     Occurrences, Probing, RevisionKind, TargetId, former_name,
 };
 pub use groups::{FleetGroup, Selection};
-pub(crate) use import::NO_PORT;
+pub(crate) use import::{NO_PORT, parse_list};
 pub use import::{Service, SkipReason, parse_service_list};
 pub use settings::{Defaults, PageSettings, Settings};
 pub use target_address::default_target_name;

@@ -116,6 +116,39 @@ fn scheme_defaults(name: &str) -> SchemeDefaults {
     SchemeDefaults::default()
 }
 
+/// A protocol for which there is a preset, as named by the type column of a list.
+#[derive(Clone, Copy)]
+pub(super) struct PresetScheme {
+    preset: &'static str,
+    pub port: u16,
+    uses_tls: bool,
+}
+
+/// Looks up a protocol such as `HTTPS` or `imaps`. Returns `None` if there is no preset for it.
+pub(super) fn preset_scheme(name: &str) -> Option<PresetScheme> {
+    let SchemeDefaults { preset, port, uses_tls } = scheme_defaults(&name.to_ascii_lowercase());
+    Some(PresetScheme { preset: preset?, port: port?, uses_tls })
+}
+
+impl PresetScheme {
+    pub fn is_usual_port(self, port: &str) -> bool {
+        port.parse() == Ok(self.port)
+    }
+
+    /// Returns the check for this protocol at `port`. People also write `HTTP` or `IMAP` for the
+    /// TLS variant, so that is used on its well-known port.
+    pub fn exchange_at(self, port: u16) -> Exchange {
+        let secure = preset_scheme(&format!("{}s", self.preset));
+        let scheme =
+            secure.filter(|secure| secure.port == port && port != self.port).unwrap_or(self);
+        Exchange {
+            tls: scheme.uses_tls.then_some(TlsMode::Implicit),
+            script: Some(FleetScript::Preset(Preset::new(scheme.preset).into())),
+            ..Exchange::default()
+        }
+    }
+}
+
 /// Parses `HOST:PORT` or a URL. Returns the address, and the TLS settings and script that the URL
 /// implies.
 pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {

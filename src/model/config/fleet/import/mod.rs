@@ -5,15 +5,20 @@
 //! role (host, port or name) is inferred from keywords in its column title or, if there is no
 //! header, from its content, so columns can be in any order. A row yields one [`Service`] for each
 //! combination of host and port. Rows that can't be monitored are returned as well, with the
-//! reason, so that nothing is skipped silently.
+//! reason, and [`columns`] tracks the rest of the input, so that nothing is skipped silently.
+
+mod columns;
+mod document;
+mod yaml;
 
 use std::net::IpAddr;
 use std::str::FromStr;
 
-use super::FleetTarget;
+use self::columns::{Columns, RowGroup, TYPE_TITLES};
 use super::target_address::{
-    EXPECTED, default_name_for, parse_address, parse_host_and_port, protect_passwords,
+    EXPECTED, PresetScheme, default_name_for, parse_address, parse_host_and_port, protect_passwords,
 };
+use super::{Fleet, FleetTarget};
 use crate::base::text::QUOTES;
 use crate::base::units::{HostPort, host_to_ascii, is_host};
 use crate::model::config::script::Exchange;
@@ -64,6 +69,20 @@ pub struct Service {
     pub endpoint: Result<(TargetAddress, Exchange), SkipReason>,
 }
 
+impl Service {
+    fn skipped(text: String, reason: SkipReason) -> Service {
+        Service { text, names: Vec::new(), is_named: false, group: None, endpoint: Err(reason) }
+    }
+}
+
+/// The entries of a list, and what else it contained.
+#[derive(Debug)]
+pub(crate) struct ImportedList {
+    pub services: Vec<Service>,
+    /// Lines for the user that name the columns, values and lines that were not used.
+    pub ignored: Vec<String>,
+}
+
 /// The reason why a row does not yield a target.
 #[derive(Debug, Clone)]
 pub enum SkipReason {
@@ -94,13 +113,20 @@ struct ListedPort<'a> {
 struct TitledCell<'a> {
     /// The column name in lowercase, with every word surrounded by spaces.
     title: String,
+    /// The column name as written, or empty if the role was inferred from the content.
+    heading: &'a str,
     text: &'a str,
 }
 
 impl<'a> TitledCell<'a> {
     fn new(title: &str, text: &'a str) -> TitledCell<'a> {
         let title = title.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ");
-        TitledCell { title: format!(" {title} "), text: trim_markup(text) }
+        TitledCell { title: format!(" {title} "), heading: "", text: trim_markup(text) }
+    }
+
+    /// Creates a cell whose column has a heading in the list.
+    fn in_column(heading: &'a str, text: &'a str) -> TitledCell<'a> {
+        TitledCell { heading: trim_markup(heading), ..TitledCell::new(heading, text) }
     }
 
     /// Returns whether the column name contains any of the comma-separated `keywords`.
@@ -115,8 +141,8 @@ impl FromStr for FleetTarget {
     /// Parses a line that describes exactly one target. If the line includes a name, that name must
     /// be valid. Otherwise the name is derived from the address.
     fn from_str(text: &str) -> Result<FleetTarget, String> {
-        let Ok([service]) = <[Service; 1]>::try_from(parse_row(&protect_passwords(text), ""))
-        else {
+        let services = parse_row(&protect_passwords(text), "", &mut Columns::default());
+        let Ok([service]) = <[Service; 1]>::try_from(services) else {
             return Err("expected one target, not several".to_string());
         };
         let (address, exchange) = service.endpoint.map_err(|skip_reason| match skip_reason {
@@ -139,41 +165,54 @@ fn suggest_ping(host: &str) -> String {
     format!("it {NO_PORT}; to ping it, write ping://{host}")
 }
 
-/// Detects the format of `list` and returns the services in it.
+/// Detects the format of `list` and returns the services in it. A list whose structure is not
+/// understood gives one unparsable service.
 pub fn parse_service_list(list: &str) -> Vec<Service> {
-    // Turn Markdown links and line breaks within cells into separate words.
-    let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
-    let text = split_lines(&list).join("\n");
+    match parse_list(list, &Fleet::default(), None) {
+        Ok(imported) => imported.services,
+        Err(error) => vec![Service::skipped(String::new(), SkipReason::Unparsable(error))],
+    }
+}
 
-    let services = parse_objects(&text);
-    if !services.is_empty() {
-        return services;
-    }
-
-    let targets = prometheus_targets(&text);
-    if targets.is_empty() {
-        return parse_table(&split_lines(&text));
-    }
-    let mut services = Vec::new();
-    for target in targets {
-        let cells = [TitledCell::new("host", target)];
-        services.extend(services_in_row(&cells, cells[0].text));
-    }
-    services
+/// Detects the format of `list` and reads it for an import into `fleet`. If `group` is given, it
+/// overrides the list's group column.
+///
+/// # Errors
+///
+/// Fails if the list is JSON or YAML whose structure is not understood.
+pub(crate) fn parse_list(
+    list: &str,
+    fleet: &Fleet,
+    group: Option<&Name>,
+) -> Result<ImportedList, String> {
+    let mut columns = Columns::new(fleet, group);
+    let services = if document::is_document(list) {
+        document::parse_document(list, &mut columns)?
+    } else {
+        // Turn Markdown links and line breaks within cells into separate words.
+        let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
+        parse_table(&split_lines(&split_lines(&list).join("\n")), &mut columns)
+    };
+    Ok(ImportedList { services, ignored: columns.notes() })
 }
 
 /// Parses a mix of free-form lines and tables. Each table starts with a header row.
-fn parse_table(lines: &[&str]) -> Vec<Service> {
+fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
     let has_header = lines.iter().any(|line| is_header(line));
     let mut services = Vec::new();
     // The header of the current table, or empty outside a table.
     let mut header = "";
     let mut previous_row = String::new();
+    let mut follows_gap = false;
     for &line in lines {
         if is_divider(line) {
+            follows_gap |= !line.contains(['-', '=']);
             continue;
         }
-        if is_header(line) {
+        // Within a table, a row such as `Print server;print-host` must not pass for a header.
+        let is_in_table = !header.is_empty() && !std::mem::take(&mut follows_gap);
+        if is_header(line) && (!is_in_table || has_name_or_port_title(line)) {
+            follows_gap = false;
             header = line;
             previous_row.clear();
             continue;
@@ -183,7 +222,7 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
         }
 
         let row = inherit_host(line, &previous_row, header);
-        let row_services = parse_row(&row, header);
+        let row_services = parse_row(&row, header, columns);
         previous_row = row;
 
         // Ignore an unparsable line if it is probably prose outside a table, or a table header in a
@@ -194,7 +233,9 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);
-        if !is_prose {
+        if is_prose {
+            columns.record_prose(line);
+        } else {
             services.extend(row_services);
         }
     }
@@ -261,55 +302,17 @@ fn strip_comment(line: &str) -> &str {
     line
 }
 
-/// Extracts the `targets` lists from a Prometheus configuration or service discovery file, in
-/// either JSON or YAML.
-fn prometheus_targets(text: &str) -> Vec<&str> {
-    let mut targets = Vec::new();
-    for after_key in text.split("targets") {
-        let Some(list) = after_key.trim_start_matches('"').strip_prefix(':') else {
-            continue;
-        };
-        let list = list.trim_start();
-        let list = list.strip_prefix('[').unwrap_or(list);
-        for word in list.split([',', ' ', '\n']) {
-            // Stop at the next object or key, which ends the list of targets.
-            if word.contains('{') || word.ends_with(':') {
-                break;
-            }
-            let target = word.trim_end_matches([']', '}']);
-            if word != "-" && !target.is_empty() {
-                targets.push(target);
-            }
-        }
-    }
-    targets
-}
-
-/// Parses JSON or YAML objects that have both a name and a host, treating keys as column names.
-fn parse_objects(text: &str) -> Vec<Service> {
-    let object_start = if text.trim_start().starts_with(['{', '[']) { "{" } else { "- " };
-    let mut services = Vec::new();
-    for object in text.split(object_start).skip(1) {
-        let cells: Vec<TitledCell> = object
-            .split([',', '\n', '}'])
-            .filter_map(|member| member.split_once(':'))
-            .map(|(key, value)| TitledCell::new(key, value))
-            .collect();
-        let has_name = cells.iter().any(|cell| cell.title_matches(NAME_TITLES));
-        let has_host = cells.iter().any(|cell| cell.title_matches(HOST_TITLES));
-        if has_name && has_host {
-            services.extend(services_in_row(&cells, object));
-        }
-    }
-    services
-}
-
 /// Returns whether `line` is a header row: it has no addresses or ports, and at least two known
 /// column names.
 fn is_header(line: &str) -> bool {
     let separator = detect_separator(line);
     let cells = split_cells(line, separator, usize::MAX);
-    if cells.iter().any(|cell| find_address(cell).is_some() || is_port_list(trim_markup(cell))) {
+    let is_value = |cell: &str| {
+        // A heading such as `host.name` has one dot at most.
+        let is_domain = cell.matches('.').count() > 1 && is_host_name(cell);
+        is_domain || find_address(cell).is_some() || is_port_list(cell)
+    };
+    if cells.iter().any(|cell| is_value(trim_markup(cell))) {
         return false;
     }
 
@@ -320,6 +323,14 @@ fn is_header(line: &str) -> bool {
     // header only if every word is a known column name.
     let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
     is_tabular && recognized > 1
+}
+
+fn has_name_or_port_title(line: &str) -> bool {
+    split_cells(line, detect_separator(line), usize::MAX).iter().any(|text| {
+        let cell = TitledCell::new(text, "");
+        cell.title_matches(NAME_TITLES)
+            || cell.title_matches(" port , ports , hostname , url , ip ")
+    })
 }
 
 /// Returns whether `line` carries no data: it is blank, a row of empty cells, a horizontal rule, or
@@ -376,33 +387,34 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
 }
 
 /// Parses one line, using the column names in `header` unless that is empty.
-fn parse_row(line: &str, header: &str) -> Vec<Service> {
+fn parse_row(line: &str, header: &str, columns: &mut Columns) -> Vec<Service> {
     if let Some(service) = parse_cron_row(line) {
-        return vec![service];
+        return vec![Service { group: columns.given_group.clone(), ..service }];
     }
 
     // If the line is just several addresses separated by spaces, parse each one on its own.
     let words: Vec<&str> = line.split_whitespace().collect();
     if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
-        return words.into_iter().flat_map(|word| parse_row(word, "")).collect();
+        return words.into_iter().flat_map(|word| parse_row(word, "", columns)).collect();
     }
 
     let separator = detect_separator(if header.is_empty() { line } else { header });
     if header.is_empty() && separator == ' ' {
-        return services_in_row(&parse_free_form(line), line);
+        return services_in_row(parse_free_form(line), line, columns);
     }
 
-    let mut titles = split_cells(header, separator, usize::MAX);
+    let titles = split_cells(header, separator, usize::MAX);
     // Split the line into no more cells than the header has columns. Any extra text stays in the
     // last cell.
     let limit = if header.is_empty() { usize::MAX } else { titles.len() };
     let texts = split_cells(line, separator, limit);
-    if titles.len() < texts.len() {
-        titles = guess_titles(&texts);
-    }
-    let cells: Vec<_> =
-        titles.iter().zip(texts).map(|(title, text)| TitledCell::new(title, text)).collect();
-    services_in_row(&cells, line)
+    let cells = if titles.len() < texts.len() {
+        let titles = guess_titles(&texts).into_iter();
+        titles.zip(texts).map(|(title, text)| TitledCell::new(title, text)).collect()
+    } else {
+        titles.iter().zip(texts).map(|(title, text)| TitledCell::in_column(title, text)).collect()
+    };
+    services_in_row(cells, line, columns)
 }
 
 /// Parses a line such as `NAME=heartbeat:0,30 2 * * 1-5`, whose spaces, commas and asterisks would
@@ -578,7 +590,9 @@ fn find_protocol(text: &str) -> Option<Protocol> {
 
 /// Returns one `Service` (a potential target) for each combination of host and port in a row of the
 /// imported list. `cells` is empty if `line` could not be split into cells.
-fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
+fn services_in_row(mut cells: Vec<TitledCell>, line: &str, columns: &mut Columns) -> Vec<Service> {
+    let group = columns.take_group(&mut cells);
+    let group_name = group.as_ref().and_then(RowGroup::name);
     let (port_cells, other_cells): (Vec<&TitledCell>, Vec<&TitledCell>) =
         cells.iter().partition(|cell| {
             cell.title_matches(PORT_TITLES)
@@ -594,10 +608,23 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
             && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
     });
 
-    let ports = match choose_port_cell(&port_cells, host_cell) {
+    let port_cell = choose_port_cell(&port_cells, host_cell);
+    let ports = match port_cell {
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
     };
+    let has_url = host_cell.is_some_and(|cell| cell.text.contains("://"));
+    let scheme = if has_url { None } else { columns.find_type(&other_cells) };
+
+    for cell in cells.iter().filter(|cell| !cell.text.is_empty()) {
+        let is_chosen =
+            host_cell.into_iter().chain(port_cell).any(|chosen| std::ptr::eq(chosen, cell));
+        let is_used = is_chosen
+            || names.first().is_some_and(|name| *name == label_of(cell))
+            || (cell.title_matches(TYPE_TITLES) && find_protocol(cell.text).is_some())
+            || (cell.title_matches(STATUS_TITLES) && is_blocked);
+        columns.record(cell.heading, is_used);
+    }
 
     let mut services = Vec::new();
     for host in hosts_in_cell(host_cell) {
@@ -606,8 +633,16 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
                 None if cells.is_empty() => Err(SkipReason::Unparsable(parse_error(line))),
                 None => Err(SkipReason::Unsupported("has no host")),
                 Some(_) if is_blocked => Err(SkipReason::Unsupported("is blocked")),
-                Some(host) => to_endpoint(host, *port),
+                // A type describes one port, so of several it applies only to its usual one.
+                Some(host) => match scheme
+                    .filter(|scheme| ports.len() == 1 || scheme.is_usual_port(port.number))
+                {
+                    Some(scheme) => to_typed_endpoint(host, *port, scheme)
+                        .map(|endpoint| columns.keep_plain_check(endpoint, group_name.as_ref())),
+                    None => to_endpoint(host, *port),
+                },
             };
+            let parsed = parsed.and_then(|endpoint| columns.claim(endpoint, group.as_ref()));
             let text = match (host, &parsed) {
                 (Some(host), Err(SkipReason::Unsupported(_))) => host,
                 _ => line,
@@ -616,7 +651,7 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
                 text: text.to_string(),
                 names: names.clone(),
                 is_named: false,
-                group: None,
+                group: group_name.clone(),
                 endpoint: parsed,
             });
         }
@@ -667,6 +702,25 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange)
     } else {
         Err(SkipReason::Unsupported(NO_PORT))
     }
+}
+
+/// Like [`to_endpoint`], but for a row whose type names a preset. That also gives the default port.
+fn to_typed_endpoint(
+    host: &str,
+    port: ListedPort,
+    scheme: PresetScheme,
+) -> Result<(TargetAddress, Exchange), SkipReason> {
+    let default_port = scheme.port.to_string();
+    let has_port = !port.number.is_empty() || host.parse::<HostPort>().is_ok();
+    let is_ping = matches!(port.protocol, Some(Protocol::Icmp));
+    let port =
+        if has_port || is_ping { port } else { ListedPort { number: &default_port, ..port } };
+    let (address, exchange) = to_endpoint(host, port)?;
+    if !address.kind.uses_tcp() {
+        return Ok((address, exchange));
+    }
+    let exchange = scheme.exchange_at(address.endpoint.port);
+    Ok((address, exchange))
 }
 
 /// Chooses among several port columns.
@@ -758,10 +812,7 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         if cell.title_matches(STATUS_TITLES) {
             continue;
         }
-        let words: Vec<_> =
-            cell.text.split_whitespace().filter(|word| find_address(word).is_none()).collect();
-        let label = words.join(" ").trim_end_matches(['=', ':']).to_string();
-
+        let label = label_of(cell);
         if cell.title_matches(NAME_TITLES) {
             // In a name column, accept any text as a name, even a number. Use an address as the
             // name only if the cell contains nothing else.
@@ -783,6 +834,13 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         .filter(|(index, name)| Some(name.as_str()) != host || (*index == 0 && has_several))
         .map(|(_, name)| name)
         .collect()
+}
+
+/// Returns a cell's text without any addresses.
+fn label_of(cell: &TitledCell) -> String {
+    let words: Vec<_> =
+        cell.text.split_whitespace().filter(|word| find_address(word).is_none()).collect();
+    words.join(" ").trim_end_matches(['=', ':']).to_string()
 }
 
 /// Parses a table cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` is the
