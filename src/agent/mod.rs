@@ -17,6 +17,7 @@ mod plugin;
 mod prober;
 mod recorder;
 mod rollbacks;
+mod routine;
 mod run_log;
 mod spool;
 

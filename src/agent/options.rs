@@ -54,8 +54,8 @@ pub const PROGRAM: Program = Program {
          service's directory, or ~/.local/state/tcpmon/agent)",
         "--spool-limit SIZE  disk space for results that managers have not fetched; at the limit, \
          results are summarised, then the oldest are dropped and the gap is recorded (default: 64MiB)",
-        "--flush D  batch results for up to this long before writing and sending them; 0 disables \
-         batching; at most 10s (default: 50ms)",
+        "--flush D  batch routine successes for up to this long before writing and sending them, \
+         which saves traffic; failures and recoveries never wait; at most 10s (default: 50ms)",
         "--allow CIDR  only probe addresses in this network, such as 10.0.0.0/8 or 2001:db8::/32, \
          whatever a manager configures; may be repeated (default: anything)",
         "--deny CIDR  never probe addresses in this network; overrides --allow; may be repeated",

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use super::routine::{Routine, Trend};
 use super::spool::Spool;
 
 use crate::model::heartbeat::JobRun;
@@ -79,6 +80,7 @@ struct LatestResults {
     /// The last recorded state of the LAN and the line.
     path: PathState,
     unchecked_log: LogLimit,
+    routine: Routine,
 }
 
 /// The destination of all results and events that the agent produces.
@@ -160,6 +162,7 @@ impl Recorder {
         table.log_if_newly_unchecked(&sample, started);
 
         // Omit TLS details that are unchanged and were recorded recently, or that are incomplete.
+        let table = &mut *table;
         let mut row = table.rows.get_mut(&target.name);
         if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_ref()) {
             let has_failed = !sample.ok();
@@ -170,8 +173,10 @@ impl Recorder {
         }
 
         let at = sample.at;
+        let trend = trend_of(&sample, row.as_deref());
+        let patience = table.routine.patience(&sample, trend, target, started, clock::mono());
         let body = Body::Result(sample);
-        let seq = self.spool.push(at, &body);
+        let seq = self.spool.push_within(at, &body, patience);
         let Body::Result(sample) = body else {
             return;
         };
@@ -358,6 +363,18 @@ pub fn uptime_at(at: Mono) -> HostUptime {
     let since = millis(clock::mono().since(at));
     let up_ms = files::uptime_ms().map_or(at.0 / 1000, |now| now.saturating_sub(since));
     HostUptime { boot: files::boot_id(), up_ms }
+}
+
+/// Returns how `sample` relates to its target's `previous` result.
+fn trend_of(sample: &Sample, previous: Option<&LatestResult>) -> Trend {
+    let was_ok = previous.is_none_or(|previous| previous.failure.is_none());
+    if sample.ok() != was_ok {
+        Trend::Changed
+    } else if previous.is_none_or(|previous| previous.unsettled > 0) {
+        Trend::Unsettled
+    } else {
+        Trend::Steady
+    }
 }
 
 fn target_state(latest: &LatestResult) -> TargetNow {

@@ -211,6 +211,29 @@ fn only_records_with_patience_wait_for_a_long_flush_delay() {
 }
 
 #[test]
+fn a_long_flush_delay_holds_back_no_first_result_failure_or_recovery() {
+    use crate::agent::recorder::Recorder;
+    use crate::model::{FailureKind, ProbeSettings, Target};
+
+    const INTERVAL: Duration = Duration::from_secs(10);
+    let rig = Rig::flushing(64 << 20, INTERVAL);
+    let recorder = Recorder::new(Arc::clone(&rig.spool));
+    let settings = ProbeSettings::every(INTERVAL, MS);
+    let target = Target::new("nas".parse().unwrap(), "192.0.2.1:80".parse().unwrap(), settings);
+    let target = Arc::new(target);
+    // Upper case marks the results that are written at once: S is a success, and F a failure.
+    for (index, result) in "SssFFFSSSSSSSSSss".chars().enumerate() {
+        let why = (result == 'F').then_some(FailureKind::Refused);
+        let sample = crate::agent::simulated::sample(&target.name, MS, why, Duration::ZERO);
+        recorder.record_result(&target, sample, clock::mono());
+        rig.pass(FLUSH_DEFAULT);
+        assert_eq!(rig.written() == rig.spool.last(), result.is_uppercase(), "result {index}");
+        rig.pass(INTERVAL - FLUSH_DEFAULT);
+        assert_eq!(rig.written(), rig.spool.last(), "result {index}");
+    }
+}
+
+#[test]
 fn written_records_are_durable_within_a_second() {
     let rig = Rig::new(64 << 20);
     rig.push(7);
