@@ -3,6 +3,8 @@
 #
 # As with the manager's own alerts, an outage must last 30 seconds, and a flapping target causes a single alert that
 # resolves once the target has been up for 5 minutes. The [5m] range also keeps alerts firing across manager restarts.
+# Nothing starts firing while it is muted. Muting doesn't end an outage that is already firing, which would read as a
+# recovery, but pausing the target does.
 groups:
   - name: tcpmon
     rules:
@@ -16,7 +18,11 @@ groups:
             or max without (state) (max_over_time(tcpmon_target_state{state=~"down|stale|unknown"}[5m])) == 1
               and on (instance, target) ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
           )
-          and on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 0
+          and on (instance, target) (
+            last_over_time(tcpmon_target_muted[5m]) == 0
+            or ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
+              unless on (instance, target) last_over_time(tcpmon_target_paused[5m]) == 1
+          )
         labels:
           severity: critical
         annotations:
@@ -29,46 +35,114 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.target }} answers slowly"
+      # A target that is cut off is left to the alerts about its agents.
       - alert: TcpmonTargetUnmeasured
-        expr: max without (state) (last_over_time(tcpmon_target_state{state=~"stale|unknown"}[5m])) == 1
+        expr: |
+          max without (state) (last_over_time(tcpmon_target_state{state=~"stale|unknown"}[5m])) == 1
+          unless on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 1
+          unless on (instance, target) last_over_time(tcpmon_heartbeat_waiting[5m]) == 1
+          unless on (instance, target) last_over_time(tcpmon_target_cut_off[5m]) == 1
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "the state of {{ $labels.target }} is unknown"
+      # The manager decides this, by the target's cert_days.
+      - alert: TcpmonCertificateDue
+        expr: |
+          last_over_time(tcpmon_target_cert_due[5m]) == 1
+          unless on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "the certificate of {{ $labels.target }} expires soon or is invalid"
+      # The manager holds an alert back during the agent's outage_after, or while its own line is down.
       - alert: TcpmonAgentAway
-        expr: last_over_time(tcpmon_agent_connected[5m]) == 0
+        expr: |
+          last_over_time(tcpmon_agent_connected[5m]) == 0
+          unless on (instance, agent) (
+            (last_over_time(tcpmon_agent_muted[5m]) == 1 or last_over_time(tcpmon_agent_alert_held[5m]) == 1)
+            unless on (instance, agent) ALERTS{alertname="TcpmonAgentAway", alertstate="firing"}
+          )
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: "agent {{ $labels.agent }} is away"
       - alert: TcpmonAgentUplinkDown
-        expr: last_over_time(tcpmon_agent_uplink_down[5m]) == 1
+        expr: |
+          last_over_time(tcpmon_agent_uplink_down[5m]) == 1
+          unless on (instance, agent) (
+            (last_over_time(tcpmon_agent_muted[5m]) == 1 or last_over_time(tcpmon_agent_alert_held[5m]) == 1)
+            unless on (instance, agent) ALERTS{alertname="TcpmonAgentUplinkDown", alertstate="firing"}
+          )
+        for: 30s
         labels:
           severity: warning
         annotations:
           summary: "agent {{ $labels.agent }} has lost its uplink"
+      - alert: TcpmonLineDegraded
+        expr: |
+          max without (state) (last_over_time(tcpmon_line_state{state="degraded"}[5m])) == 1
+          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "the line of {{ $labels.agent }} is degraded"
+      - alert: TcpmonLineOnBackup
+        expr: |
+          last_over_time(tcpmon_line_backup[5m]) == 1
+          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.agent }} is on its backup line"
       - alert: TcpmonAgentCannotStore
-        expr: last_over_time(tcpmon_agent_spool_trouble[5m]) == 1
+        expr: |
+          last_over_time(tcpmon_agent_spool_trouble[5m]) == 1
+          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
         labels:
           severity: critical
         annotations:
           summary: "agent {{ $labels.agent }} cannot store results"
       - alert: TcpmonAgentConfigNotTaken
-        expr: last_over_time(tcpmon_agent_config_rejected[5m]) == 1 or (last_over_time(tcpmon_agent_config_pending[5m]) == 1 and on (instance, agent) last_over_time(tcpmon_agent_connected[5m]) == 1)
+        expr: |
+          (
+            last_over_time(tcpmon_agent_config_rejected[5m]) == 1
+            or last_over_time(tcpmon_agent_config_pending[5m]) == 1
+              and on (instance, agent) last_over_time(tcpmon_agent_connected[5m]) == 1
+          )
+          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "agent {{ $labels.agent }} does not accept its configuration"
       - alert: TcpmonProbesSkipped
-        expr: rate(tcpmon_agent_skipped_probes_total[10m]) > 0.1
+        expr: |
+          rate(tcpmon_agent_skipped_probes_total[10m]) > 0.1
+          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "agent {{ $labels.agent }} skips {{ $value }} probes a second"
+      - alert: TcpmonFleetFileRejected
+        expr: last_over_time(tcpmon_fleet_file_rejected[5m]) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the manager at {{ $labels.instance }} rejects its fleet file: see tcpmon-manager status"
+      - alert: TcpmonReceiverFailing
+        expr: last_over_time(tcpmon_alert_failing[5m]) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "alert {{ $labels.receiver }} reaches nobody"
       - alert: TcpmonExportFailing
         expr: last_over_time(tcpmon_export_failing[5m]) == 1
         for: 10m

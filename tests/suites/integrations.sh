@@ -9,7 +9,7 @@
 set -eu
 
 cd "$(dirname "$0")/../.."
-release=$(make -s programs)
+release=${1:-$(make -s programs)}
 docs=$PWD/docs/integrations
 dir=$(mktemp -d) pids= missing= failed=0
 chmod 755 "$dir"
@@ -88,7 +88,8 @@ start agent env SSL_CERT_FILE="$dir/certificate" "$release/tcpmon-agent" --liste
 cat >"$dir/fleet.json" <<END
 { "agents": [ { "name": "attic", "address": "127.0.0.1:$agent" } ],
   "defaults": { "interval": "500ms" },
-  "targets": [ { "name": "web", "address": "127.0.0.1:$up" }, { "name": "db", "address": "127.0.0.1:$nobody" } ],
+  "targets": [ { "name": "web", "address": "127.0.0.1:$up" }, { "name": "db", "address": "127.0.0.1:$nobody" },
+               { "name": "job", "heartbeat": "1h" } ],
   "export": [ { "name": "influx", "influx": "http://127.0.0.1:$influx/write?db=tcpmon" },
               { "name": "victoria", "influx": "http://127.0.0.1:$victoria/write" } ] }
 END
@@ -96,6 +97,8 @@ start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data 
 within 20 "the manager is ready" answers "$http/readyz"
 within 20 "the target db is down" \
     sh -c "curl -fsS http://127.0.0.1:$http/api/v1/targets/db | grep -q '\"state\":\"down\"'"
+url=$("$release/tcpmon-manager" status job --data "$dir/manager" | grep -o '/beat/[^/ ]*')
+within 20 "the heartbeat checks in" answers "$http$url"
 
 if has promtool prometheus; then
     for page in "$http/metrics" "$http/metrics/short" "$probe/metrics" "$probe/probe?target=127.0.0.1:$up"; do
@@ -117,9 +120,12 @@ if has promtool prometheus; then
         query 'ALERTS{alertname="TcpmonTargetDown",target="db",alertstate="firing"}' 1
     within 30 "Prometheus has the latency of web" query 'tcpmon_target_latency_seconds{target="web",quantile="0.5"}' '0[0-9.]*'
     within 30 "Prometheus sees the agent" query 'up{job="tcpmon-agent"}' 1
-    # Run every query of the dashboard. Some panels may be empty.
+    within 30 "Prometheus has the last check-in" \
+        query 'time() - tcpmon_heartbeat_last_check_in_timestamp_seconds{target="job"} < bool 600' 1
+    # Run every query of the dashboard. Some panels may be empty, such as those that need a line to measure.
     start dashboard python3 - "$docs/grafana.json" "http://127.0.0.1:$prometheus" <<'END'
 import json, sys, urllib.parse, urllib.request
+MAY_BE_EMPTY = ["Clocks ahead of the manager's", "Backup lines", "Latency of lines", "Jitter of lines", "Packet loss of lines"]
 bad = 0
 for panel in json.load(open(sys.argv[1]))["panels"]:
     for target in panel.get("targets", []):
@@ -133,7 +139,7 @@ for panel in json.load(open(sys.argv[1]))["panels"]:
             found, bad = [], 1
             print("rejected:", text, error.read().decode())
         print(panel["title"], len(found))
-        if not found and panel["title"] != "Clocks ahead of the manager's":
+        if not found and panel["title"] not in MAY_BE_EMPTY:
             print("no data:", text)
             bad = 1
 sys.exit(bad)

@@ -101,30 +101,6 @@ def a_fifteenth(found):
     return f"{max(seconds // 15, 2)}s"
 
 
-def rules():
-    """When the alert for a target fires, with a letter for each scrape: d down, f up but flapping, - no answer."""
-    shutil.copy(DOCS + "alerts.yml", DIR)
-    for interval, scrapes, expected in [
-        (15, "uuddd" + "u" * 30, 1), (15, "uuddd--ddd" + "u" * 30, 1), (15, "uuddduuuddduuudddfffdddfff" + "u" * 30, 1),
-        (15, "uud" + "u" * 30, 0), (15, "uuddd" + "u" * 40 + "ddd" + "u" * 30, 2), (60, "uud" + "u" * 9, 1), (30, "uuddd-ddduuuuuuuuuuuuuu", 1),
-    ]:
-        def series(name, marks):
-            values = " ".join("_" if letter == "-" else str(int(letter in marks)) for letter in scrapes)
-            return {"series": name, "values": values}
-        labels = 'instance="m",target="db"'
-        given = [series(f'tcpmon_target_state{{{labels},state="down"}}', "d"), series(f"tcpmon_target_flapping{{{labels}}}", "f"),
-                 series(f"tcpmon_target_muted{{{labels}}}", "")]
-        # An alert starts when it is firing now but was not a moment earlier.
-        fires = 'ALERTS{alertname="TcpmonTargetDown",alertstate="firing"}'
-        began = f"sum(count_over_time(({fires} unless {fires} offset 15s)[{interval * len(scrapes)}s:15s])) or vector(0)"
-        test = {"interval": f"{interval}s", "input_series": given, "promql_expr_test": [
-            {"expr": began, "eval_time": f"{interval * len(scrapes)}s", "exp_samples": [{"labels": "{}", "value": expected}]}]}
-        write("test.yml", json.dumps({"rule_files": ["alerts.yml"], "evaluation_interval": "15s", "tests": [test]}))
-        done = subprocess.run(["promtool", "test", "rules", DIR + "/test.yml"], capture_output=True, text=True)
-        said = "" if done.returncode == 0 else done.stdout + done.stderr
-        check(f"{expected} alerts for {scrapes} every {interval} s", done.returncode == 0, said)
-
-
 def fleet():
     slow = [server(SERVERS, "--mode", "banner", "--delay", "110ms"), server(SERVERS + 1), server(SERVERS + 2)]
     agents = [agent(no) for no in range(3)]
@@ -218,7 +194,6 @@ def probes():
         stop(child)
 
 
-rules()
 fleet()
 probes()
 if failed:

@@ -1,0 +1,159 @@
+"""rules.py: runs `promtool test rules` on the shipped rules.
+
+Each scenario changes some series of a healthy fleet, and lists all the alerts that fire after 20 minutes. Every rule
+must fire in some scenario, and none may fire for the healthy fleet.
+"""
+import json, os, re, subprocess, sys, tempfile
+
+RULES = os.path.abspath("docs/integrations/alerts.yml")
+TARGET, AGENT = 'instance="m",target="db"', 'instance="m",agent="attic"'
+STATES = ["up", "slow", "down", "unreachable", "stale", "unknown"]
+
+# The series by a short name. All are 0 in a healthy fleet, except those in HEALTHY.
+SERIES = {
+    **{state: f'tcpmon_target_state{{{TARGET},state="{state}"}}' for state in STATES},
+    **{name: f"tcpmon_target_{name}{{{TARGET}}}" for name in ["flapping", "muted", "paused", "cut_off", "cert_due"]},
+    "waiting": f"tcpmon_heartbeat_waiting{{{TARGET}}}",
+    **{name: f"tcpmon_agent_{name}{{{AGENT}}}" for name in [
+        "connected", "alert_held", "uplink_down", "spool_trouble", "config_pending", "config_rejected", "skipped_probes_total"]},
+    "site_muted": f"tcpmon_agent_muted{{{AGENT}}}",
+    "degraded": f'tcpmon_line_state{{{AGENT},state="degraded"}}',
+    "backup": f"tcpmon_line_backup{{{AGENT}}}",
+    **{name: f'tcpmon_{name}{{instance="m",export="influx"}}' for name in [
+        "export_failing", "export_missed_records_total", "export_refused_results_total"]},
+    **{name: f'tcpmon_{name}{{instance="m"}}' for name in ["fleet_file_rejected", "history_missing_records_total"]},
+    "alert_failing": 'tcpmon_alert_failing{instance="m",receiver="ops"}',
+    "manager": 'up{job="tcpmon-manager",instance="m"}',
+    "prober": 'up{job="tcpmon-agent",instance="a"}',
+}
+# Values for 20 minutes, at four scrapes a minute.
+ON, OFF = "1x80", "0x80"
+LATER, EARLIER = "0x40 1x39", "1x40 0x39"
+HEALTHY = {"up": ON, "connected": ON, "manager": ON, "prober": ON}
+
+
+def last(scrapes):
+    return f"0x{80 - scrapes} 1x{scrapes - 1}"
+
+
+SCENARIOS = [
+    ({}, ""),
+    ({"down": ON}, "TargetDown"),
+    ({"down": last(1)}, ""),
+    ({"flapping": ON}, "TargetDown"),
+    ({"unreachable": ON}, ""),
+    ({"down": ON, "muted": ON}, ""),
+    ({"down": ON, "muted": EARLIER}, "TargetDown"),
+    # An outage that is acknowledged, or whose agent goes away, lasts until the target is up or paused.
+    ({"down": ON, "muted": LATER}, "TargetDown"),
+    ({"down": EARLIER, "stale": LATER, "muted": LATER}, "TargetDown"),
+    ({"down": EARLIER, "muted": "0x20 1x59"}, ""),
+    ({"down": EARLIER, "unknown": LATER, "muted": LATER, "paused": LATER}, ""),
+    ({"slow": ON}, "TargetSlow"),
+    ({"slow": last(16)}, ""),
+    ({"slow": ON, "muted": ON}, ""),
+    ({"unknown": ON}, "TargetUnmeasured"),
+    ({"stale": ON}, "TargetUnmeasured"),
+    ({"unknown": ON, "waiting": ON}, ""),
+    ({"stale": ON, "muted": ON}, ""),
+    ({"cert_due": ON}, "CertificateDue"),
+    ({"cert_due": ON, "muted": ON}, ""),
+    ({"connected": OFF, "stale": ON, "cut_off": ON}, "AgentAway"),
+    ({"connected": "1x76 0x3"}, ""),
+    ({"connected": OFF, "site_muted": ON}, ""),
+    ({"connected": OFF, "site_muted": LATER}, "AgentAway"),
+    ({"connected": OFF, "alert_held": ON}, ""),
+    ({"connected": OFF, "alert_held": EARLIER}, "AgentAway"),
+    ({"uplink_down": ON, "unknown": ON, "cut_off": ON}, "AgentUplinkDown"),
+    ({"uplink_down": last(1)}, ""),
+    ({"uplink_down": ON, "site_muted": ON}, ""),
+    ({"uplink_down": ON, "site_muted": LATER}, "AgentUplinkDown"),
+    ({"uplink_down": ON, "alert_held": ON}, ""),
+    ({"degraded": ON}, "LineDegraded"),
+    ({"degraded": ON, "site_muted": ON}, ""),
+    ({"backup": ON}, "LineOnBackup"),
+    ({"backup": ON, "site_muted": ON}, ""),
+    ({"spool_trouble": ON}, "AgentCannotStore"),
+    ({"spool_trouble": ON, "site_muted": ON}, ""),
+    ({"config_rejected": ON}, "AgentConfigNotTaken"),
+    ({"config_pending": ON}, "AgentConfigNotTaken"),
+    ({"config_pending": ON, "connected": OFF}, "AgentAway"),
+    ({"config_rejected": ON, "site_muted": ON}, ""),
+    ({"skipped_probes_total": "0+15x80"}, "ProbesSkipped"),
+    ({"skipped_probes_total": "0+1x80"}, ""),
+    ({"skipped_probes_total": "0+15x80", "site_muted": ON}, ""),
+    ({"fleet_file_rejected": ON}, "FleetFileRejected"),
+    ({"fleet_file_rejected": last(16)}, ""),
+    ({"alert_failing": ON}, "ReceiverFailing"),
+    ({"alert_failing": last(16)}, ""),
+    ({"export_failing": ON}, "ExportFailing"),
+    ({"export_failing": last(16)}, ""),
+    ({"export_missed_records_total": LATER}, "ResultsLost"),
+    ({"export_refused_results_total": LATER}, "ResultsLost"),
+    ({"export_missed_records_total": ON}, ""),
+    ({"manager": OFF}, "ManagerGone"),
+    ({"manager": "1x78 0x1"}, ""),
+    ({"prober": OFF}, "AgentGone"),
+    ({"prober": "1x78 0x1"}, ""),
+    ({"history_missing_records_total": ON}, "HistoryHasHoles"),
+]
+
+# How many alerts a target causes, with a letter for each scrape: u up, d down, f up but flapping, - no answer.
+EPISODES = [
+    (15, "uuddd" + "u" * 30, 1),
+    (15, "uuddd--ddd" + "u" * 30, 1),
+    (15, "uuddduuuddduuudddfffdddfff" + "u" * 30, 1),
+    (15, "uud" + "u" * 30, 0),
+    (15, "uuddd" + "u" * 40 + "ddd" + "u" * 30, 2),
+    (60, "uud" + "u" * 9, 1),
+    (30, "uuddd-ddduuuuuuuuuuuuuu", 1),
+]
+
+
+def scenario(changes, expected):
+    assert set(changes) <= set(SERIES), changes
+    values = {**HEALTHY, **({"up": OFF} if set(changes) & set(STATES) else {}), **changes}
+    firing = [{"labels": f'{{alertname="Tcpmon{name}"}}', "value": 1} for name in expected.split()]
+    return {
+        "name": str(changes),
+        "interval": "15s",
+        "input_series": [{"series": series, "values": values.get(name, OFF)} for name, series in SERIES.items()],
+        "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": firing}],
+    }
+
+
+def episodes(interval, scrapes, expected):
+    def series(name, marks):
+        values = " ".join("_" if letter == "-" else str(int(letter in marks)) for letter in scrapes)
+        return {"series": SERIES[name], "values": values}
+
+    # An alert starts when it is firing now but was not a moment earlier.
+    fires = 'ALERTS{alertname="TcpmonTargetDown",alertstate="firing"}'
+    seconds = interval * len(scrapes)
+    began = f"sum(count_over_time(({fires} unless {fires} offset 15s)[{seconds}s:15s])) or vector(0)"
+    return {
+        "name": f"{scrapes} every {interval} s",
+        "interval": f"{interval}s",
+        "input_series": [series("down", "d"), series("flapping", "f"), series("muted", "")],
+        "promql_expr_test": [{"expr": began, "eval_time": f"{seconds}s", "exp_samples": [{"labels": "{}", "value": expected}]}],
+    }
+
+
+with open(RULES) as file:
+    shipped = set(re.findall(r"- alert: Tcpmon(\w+)", file.read()))
+if untested := shipped - {name for _, expected in SCENARIOS for name in expected.split()}:
+    sys.exit(f"rules: no scenario for {', '.join(sorted(untested))}")
+
+tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES]
+failed = 0
+with tempfile.TemporaryDirectory() as directory:
+    # One file for each test, because promtool does not say which test of a file has failed.
+    for test in tests:
+        with open(f"{directory}/test.yml", "w") as file:
+            json.dump({"rule_files": [RULES], "evaluation_interval": "15s", "tests": [test]}, file)
+        done = subprocess.run(["promtool", "test", "rules", file.name], capture_output=True, text=True)
+        if done.returncode:
+            print(f"FAILED: {test['name']}\n{done.stdout}{done.stderr}")
+            failed += 1
+print(f"rules: {len(shipped)} rules, {len(tests)} tests, {failed} failed")
+sys.exit(bool(failed))
