@@ -219,7 +219,14 @@ fn message(
         manager: manager.clone(),
         test: false,
         listed_max: None,
-        events: vec![AlertEvent { change, address: None, why: None, text, agents: Vec::new() }],
+        events: vec![AlertEvent {
+            change,
+            address: None,
+            why: None,
+            text,
+            agents: Vec::new(),
+            labels: None,
+        }],
     }
 }
 

@@ -1,13 +1,14 @@
 #!/bin/sh
-# Restarts Alertmanager just after a recovery, and checks that its receivers are still notified
-# Needs: curl python3 prometheus-alertmanager
+# Checks with Alertmanager that an acknowledged outage stays open, and that a recovery survives its restart
+# Needs: curl faketime python3 prometheus-alertmanager
 # For: src/model/alert src/net/delivery src/manager/alerts
+# An alert expires an hour after it was sent. To spare that wait, the manager's clock is at first almost an hour behind.
 # Alertmanager keeps alerts in memory and persists only its notification log, so the manager resends a resolved alert,
 # first after five minutes. All programs run on loopback with private files.
 set -eu
 
 cd "$(dirname "$0")/../.."
-release=$(make -s programs)
+release=${1:-$(make -s programs)}
 dir=$(mktemp -d) pids=
 # Ports that only this script uses.
 agent=28532 target=28533 alertmanager=28093 hook=28094
@@ -71,7 +72,11 @@ alertmanager() {
 }
 # The API lists only unresolved alerts.
 alerts() { curl -fsS http://127.0.0.1:$alertmanager/api/v2/alerts; }
-fires() { alerts | grep -q shop; }
+fires() { alerts | grep -q '"target":"shop"'; }
+has_label() { alerts | grep -qF "$1"; }
+expires_at() { date -d "$(alerts | sed 's/.*"endsAt":"\([^"]*\)".*/\1/')" +%s; }
+is_renewed() { [ "$(expires_at)" -gt "$1" ]; }
+is_after() { [ "$(date +%s)" -gt "$1" ]; }
 is_over() { [ "$(alerts)" = "[]" ]; }
 told() { grep -q "^$1" "$dir/hook.log"; }
 
@@ -81,13 +86,33 @@ start agent "$release/tcpmon-agent" --listen 127.0.0.1:$agent --name attic --dat
 cat >"$dir/fleet.json" <<END
 { "agents": [ { "name": "attic", "address": "127.0.0.1:$agent" } ],
   "defaults": { "interval": "1s" },
-  "targets": [ { "name": "shop", "address": "127.0.0.1:$target" } ],
+  "targets": [ { "name": "shop", "address": "127.0.0.1:$target", "group": "town", "tags": [ "prod", "web" ] } ],
   "alerts": [ { "name": "ops", "webhook": "http://127.0.0.1:$alertmanager/api/v2/alerts", "body": "alertmanager",
                 "group_wait": "0s" } ] }
 END
-start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"
+# manager [VARIABLE=VALUE...]: starts the manager with these variables.
+manager() { start manager env "$@" "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"; }
+manager LD_PRELOAD="$(faketime -m -f +0 printenv LD_PRELOAD)" FAKETIME=-3540s FAKETIME_DONT_FAKE_MONOTONIC=1
+behind=$pid
 within 60 "Alertmanager has the alert" fires
+within 1 "it has the group" has_label '"group":"town"'
+within 1 "it has the tags" has_label '"tags":"prod,web"'
 within 60 "its receiver is told that shop is down" told firing
+
+# Somebody acknowledges the outage, and then renames and regroups the target.
+"$release/tcpmon-manager" silence shop --until-up --data "$dir/manager"
+sed -i 's/"name": "shop"/"name": "store"/; s/"town"/"city"/' "$dir/fleet.json"
+"$release/tcpmon-manager" reload --data "$dir/manager"
+expiry=$(expires_at)
+kill "$behind"
+wait "$behind" || :
+manager
+within 40 "the alert is renewed" is_renewed "$expiry"
+# Alertmanager would announce the end within its group_interval.
+within 180 "its first expiry has passed" is_after $((expiry + 65))
+within 1 "it still fires under its first name" fires
+within 1 "it is still in its first group" has_label '"group":"town"'
+[ "$(wc -l <"$dir/hook.log")" = 1 ] || { echo "FAILED: told again during the outage"; exit 1; }
 
 start server "$release/tcpmon-server" --quiet --listen 127.0.0.1:$target
 within 60 "Alertmanager knows that it is over" is_over

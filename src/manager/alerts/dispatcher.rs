@@ -58,6 +58,7 @@ impl Receivers {
                 let mut receiver = lock(&running.receiver);
                 receiver.set_rule(rule, selection);
                 receiver.set_zone(fleet.zone_of(None));
+                receiver.set_routing(fleet);
                 notices.extend(receiver.set_problem(problem, manager.now()));
                 drop(receiver);
                 running.notifier.notify();
@@ -65,6 +66,7 @@ impl Receivers {
             }
             let running = Running::load(manager, rule.clone(), selection)?;
             lock(&running.receiver).set_zone(fleet.zone_of(None));
+            lock(&running.receiver).set_routing(fleet);
             notices.extend(lock(&running.receiver).set_problem(problem, manager.now()));
             running.start(manager, &rule.name)?;
             lock(&self.0).insert(rule.name.clone(), running);

@@ -23,6 +23,10 @@ pub trait AlertSource {
     /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
     /// the subject is muted or its condition is unknown.
     fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
+    /// Returns the condition that [`AlertSource::fact`] withholds because the subject is muted.
+    fn muted_fact(&self, _subject: &Subject) -> Option<TimedCondition> {
+        None
+    }
     /// Returns whether the subject is a target that is currently responding.
     fn is_responding(&self, subject: &Subject) -> bool;
     /// Returns whether the fleet has a target with this name.
@@ -83,10 +87,15 @@ impl BoardView<'_> {
     /// Returns the last announced condition of `subject`. Returns `None` if the subject is muted,
     /// or if no current results confirm the condition, as is the case right after a restart.
     fn condition(&self, subject: SubjectIndex) -> Option<TimedCondition> {
-        let Board { rows, targets, .. } = self.board;
-        if subject.target().is_some_and(|target| targets[target].muted.is_some()) {
+        if subject.target().is_some_and(|target| self.board.targets[target].muted.is_some()) {
             return None;
         }
+        self.confirmed_condition(subject)
+    }
+
+    /// Like [`Self::condition`], but also for a target that is muted.
+    fn confirmed_condition(&self, subject: SubjectIndex) -> Option<TimedCondition> {
+        let Board { rows, targets, .. } = self.board;
         match subject {
             SubjectIndex::Target(target) => {
                 rows.is_responding(target).and(targets[target].announced.0)
@@ -162,8 +171,27 @@ impl AlertSource for BoardView<'_> {
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
                 _ if self.board.receivers.contains_key(subject) => self.board.receivers[subject].0,
+                // A target that no agent probes is still in the fleet.
+                Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name)
+                    if self.board.unassigned.get(name).is_some() =>
+                {
+                    None
+                }
                 _ => Some(Condition::Gone.since(self.now)),
             },
+        }
+    }
+
+    fn muted_fact(&self, subject: &Subject) -> Option<TimedCondition> {
+        let agent = match self.board.find_subject(subject)? {
+            SubjectIndex::Agent(agent) => &self.board.agents[agent],
+            target => return self.confirmed_condition(target),
+        };
+        agent.muted?;
+        match subject {
+            Subject::Line(_) => agent.site.line.0,
+            Subject::Backup(_) => agent.site.backup.0,
+            _ => agent.alert_condition(),
         }
     }
 
@@ -272,7 +300,8 @@ impl AlertSource for BoardView<'_> {
         let board = self.board;
         let change = board.without_gaps(change);
         let text = describe_change(board, &change, audience, self.now);
-        let mut event = AlertEvent { change, address: None, why: None, text, agents: Vec::new() };
+        let mut event =
+            AlertEvent { change, address: None, why: None, text, agents: Vec::new(), labels: None };
         if event.is.condition == Condition::Gone {
             return event;
         }

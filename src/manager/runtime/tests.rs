@@ -1,11 +1,14 @@
-//! Tests how the manager handles a wrong system clock and repeated failures.
+//! Tests how the manager handles a wrong system clock, repeated failures, and edits during an
+//! incident.
 
 use super::*;
 use crate::agent::simulated::sample;
 use crate::manager::silences::SilenceRequest;
+use crate::model::alert::AlertEvent;
 use crate::model::record::{Body, Record};
-use crate::model::{Epoch, Mono};
+use crate::model::{Epoch, FailureKind, Mono};
 use crate::sys::clock::simulated as time;
+use crate::sys::files::StateFile;
 use crate::sys::files::simulated as disk;
 
 /// In milliseconds: the right time when a test begins, and an hour.
@@ -236,4 +239,146 @@ fn a_fleet_file_that_stays_rejected_causes_one_alert_across_a_restart() {
     let [(600, rejected), (1_101, loaded)] = &played.said[..] else { panic!("{:?}", played.said) };
     assert!(rejected.contains("rejects its fleet file") && rejected.contains("targetz"));
     assert_eq!(loaded, "manager main has loaded its fleet file");
+}
+
+/// A manager in simulated time that sends its alerts to Alertmanager.
+struct Paging {
+    core: Arc<Core>,
+    second: u64,
+    rounds: Rounds,
+}
+
+const DB: &str = r#"{"name":"db","address":"127.0.0.1:2","group":"shop","tags":["prod","sql"]}"#;
+
+impl Paging {
+    /// Starts a manager, and lets it open an incident for the target [`DB`].
+    fn with_outage() -> Paging {
+        time::set_wall_at_zero(T0);
+        let mut paging = Paging { core: Paging::assemble(), second: 0, rounds: Rounds::default() };
+        paging.edit(DB, "*");
+        assert_eq!(paging.run(100, &["-db"]), ["down: db shop prod,sql"]);
+        paging
+    }
+
+    fn assemble() -> Arc<Core> {
+        Core::assemble(ManagerOptions::of_test(Path::new("/manager")), None).unwrap()
+    }
+
+    /// Loads a fleet with these targets, whose receiver selects those that match `pattern`.
+    fn edit(&self, targets: &str, pattern: &str) {
+        let fleet = format!(
+            r#"{{"agents":[{{"name":"a","address":"127.0.0.1:1"}}],
+            "targets":[{targets},"other 127.0.0.1:9"],
+            "alerts":[{{"name":"am","webhook":"http://127.0.0.1:9/api/v2/alerts","on":["down","up"],
+                "body":"alertmanager","group_wait":"0s","targets":["{pattern}"]}}]}}"#
+        );
+        files::replace(Path::new("/fleet.json"), fleet.as_bytes()).unwrap();
+        self.core.load(Path::new("/fleet.json")).unwrap();
+    }
+
+    fn silence(&self) {
+        let targets = vec!["db".parse().unwrap()];
+        let until = self.core.now().after(Duration::from_secs(86_400));
+        let note = String::new();
+        let request = SilenceRequest::Silence { targets, from: None, until, until_up: false, note };
+        self.core.mute(&request, "").unwrap();
+    }
+
+    /// Runs for some seconds, in which the agent reports `results` such as `+up` and `-down`.
+    /// Returns the state and the labels of each alert that was sent.
+    fn run(&mut self, seconds: u64, results: &[&str]) -> Vec<String> {
+        let agent = "a".parse().unwrap();
+        let mut sent = Vec::new();
+        for second in (self.second..self.second + seconds).step_by(10) {
+            time::set_mono(Mono(second * 1_000_000));
+            for (index, result) in (1..).zip(results) {
+                let why = result.starts_with('-').then_some(FailureKind::Refused);
+                let target = result[1..].parse().unwrap();
+                let sample = sample(&target, Duration::ZERO, why, Duration::ZERO);
+                let record =
+                    Record { seq: second + index, at: sample.at, body: Body::Result(sample) };
+                let now = self.core.now();
+                self.core.board().record(&agent, Epoch(1), &record, |at| at, now);
+            }
+            self.core.evaluate_once(&mut self.rounds);
+            self.core.deliver_all(&mut |message| {
+                sent.extend(message.events.iter().filter_map(describe_alert));
+                Ok(())
+            });
+        }
+        self.second += seconds;
+        sent
+    }
+}
+
+fn describe_alert(event: &AlertEvent) -> Option<String> {
+    let labels = event.labels.as_ref()?;
+    let tags: Vec<&str> = labels.tags.iter().map(|tag| tag.as_str()).collect();
+    let mut words = vec![labels.name.to_string()];
+    words.extend(labels.group.as_ref().map(Name::to_string));
+    words.extend((!tags.is_empty()).then(|| tags.join(",")));
+    words.extend(labels.serial.map(|serial| format!("#{serial}")));
+    Some(format!("{}: {}", event.is.condition, words.join(" ")))
+}
+
+#[test]
+fn an_incident_is_renewed_until_its_target_recovers() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let mut paging = Paging::with_outage();
+    let renewals = ["down: db shop prod,sql"; 3];
+    // The agent goes away, the outage is acknowledged, and then no agent probes the target.
+    assert_eq!(paging.run(900, &[]), renewals);
+    paging.silence();
+    assert_eq!(paging.run(900, &["-db"]), renewals);
+    paging.edit(&DB.replace('}', r#","agents":[]}"#), "*");
+    assert_eq!(paging.run(900, &[]), renewals);
+    paging.edit(DB, "*");
+    assert_eq!(paging.run(100, &["+db"]), ["fine: db shop prod,sql"]);
+    // The silence still keeps a new outage from paging.
+    assert_eq!(paging.run(1_500, &["-db"]), [""; 0]);
+}
+
+#[test]
+fn an_acknowledged_incident_ends_when_its_target_leaves_the_receiver_or_the_fleet() {
+    for (targets, pattern) in [(DB, "other"), (r#""web 127.0.0.1:3""#, "*")] {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let mut paging = Paging::with_outage();
+        paging.silence();
+        paging.edit(targets, pattern);
+        assert_eq!(paging.run(100, &["-db"]), ["gone: db shop prod,sql"]);
+    }
+}
+
+#[test]
+fn labels_outlast_edits_and_restarts() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let mut paging = Paging::with_outage();
+    let renamed = r#"{"name":"sql","was":"db","address":"127.0.0.1:2","tags":["test"]}"#;
+    paging.edit(renamed, "*");
+    assert_eq!(paging.run(300, &["-sql"]), ["down: db shop prod,sql"]);
+
+    // Another target takes the name, and must not share the incident.
+    let both = format!("{renamed},{}", DB.replace(":2", ":3"));
+    paging.edit(&both, "*");
+    assert_eq!(paging.run(100, &["-sql", "-db"]), ["down: db shop prod,sql #2"]);
+
+    paging.core = Paging::assemble();
+    paging.edit(&both, "*");
+    assert_eq!(paging.run(100, &["+sql", "-db"]), ["fine: db shop prod,sql"]);
+    assert_eq!(paging.run(50, &["-sql", "-db"]), ["down: sql test"]);
+}
+
+#[test]
+fn an_incident_of_an_earlier_release_gets_no_new_labels() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let mut paging = Paging::with_outage();
+    let mut state = paging.core.receivers.all().remove(0).state;
+    state.opened = None;
+    StateFile::new(PathBuf::from("/manager/alerts/am.json"), "state").save(&state).unwrap();
+
+    paging.core = Paging::assemble();
+    paging.edit(&DB.replace(r#""db""#, r#""sql","was":"db""#), "*");
+    assert_eq!(paging.run(300, &["-sql"]), ["down: db"]);
+    assert_eq!(paging.run(100, &["+sql"]), ["fine: db"]);
+    assert_eq!(paging.run(100, &["-sql"]), ["down: sql shop prod,sql"]);
 }

@@ -181,6 +181,7 @@ impl Field for AlertEvent {
             why: value.field("why")?,
             text: value.field("text")?,
             agents: value.field("agents")?,
+            labels: value.field("labels")?,
         })
     }
 
@@ -211,7 +212,8 @@ impl Field for AlertEvent {
                 .field("uncounted_ms", &(self.uncounted_ms > 0).then_some(self.uncounted_ms))
                 .field("why", &self.why)
                 .field("text", &self.text)
-                .field("agents", &self.agents);
+                .field("agents", &self.agents)
+                .field("labels", &self.labels);
         });
     }
 }

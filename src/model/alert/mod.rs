@@ -367,6 +367,30 @@ pub struct AlertEvent {
     pub text: String,
     /// Each agent's view of the target. Empty if the event is about an agent.
     pub agents: Vec<AgentView>,
+    /// The identity of the event's incident, if the receiver [has incidents](AlertRule::has_incidents).
+    pub(crate) labels: Option<Labels>,
+}
+
+/// What identifies an incident at PagerDuty or Alertmanager. It is fixed when the incident opens.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Labels {
+    pub manager: Name,
+    /// The name of the [`Subject`].
+    pub name: Name,
+    pub group: Option<Name>,
+    pub tags: Vec<Name>,
+    /// Tells the incident from an earlier one of another target that had the same name.
+    pub serial: Option<u64>,
+}
+
+object_fields!(Labels: manager, name, group, tags, serial);
+
+impl Labels {
+    /// Returns labels with nothing but the names.
+    pub(crate) fn plain(subject: &Subject, manager: &Name) -> Labels {
+        let name = subject.name().clone();
+        Labels { manager: manager.clone(), name, group: None, tags: Vec::new(), serial: None }
+    }
 }
 
 /// One message to one receiver.

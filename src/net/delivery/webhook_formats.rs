@@ -10,7 +10,9 @@ use std::time::Duration;
 use crate::base::json::{self, Field, Object};
 use crate::base::text;
 use crate::base::units::{HttpUrl, timestamp};
-use crate::model::alert::{AlertEvent, Condition, EventKind, Notification, PayloadFormat, Subject};
+use crate::model::alert::{
+    AlertEvent, Condition, EventKind, Labels, Notification, PayloadFormat, Subject,
+};
 use crate::net::http::request::query_pairs;
 
 /// Maximum size of the message text for ntfy. This leaves a margin below ntfy's limits of 4,096
@@ -257,17 +259,23 @@ fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
     message.events.iter().filter(|event| !event.is_past())
 }
 
+fn labels_of(message: &Notification, event: &AlertEvent) -> Labels {
+    event.labels.clone().unwrap_or_else(|| Labels::plain(&event.subject, &message.manager))
+}
+
 /// Builds the body of a PagerDuty "Send an Alert Event" request. All events about the same target
 /// or agent share a deduplication key, so a recovery resolves the incident and a retry does not
 /// open a second one.
 fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
-    let manager = text::truncate(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
+    let labels = labels_of(message, event);
+    let manager = text::truncate(labels.manager.as_str(), KEY_MANAGER_LEN_MAX);
     let name = event.subject.name().as_str();
     let key = if message.test {
         // Use a unique key, so that every test notification opens a new incident.
         format!("{manager}/test/{}", message.id)
     } else {
-        format!("{manager}/{}/{name}", event.subject.key())
+        let serial = labels.serial.map(|serial| format!("/{serial}")).unwrap_or_default();
+        format!("{manager}/{}/{}{serial}", event.subject.key(), labels.name)
     };
     let source = event.address.as_ref().map_or(name.to_string(), |address| address.to_string());
     let (action, severity) = match event.is.condition {
@@ -298,7 +306,7 @@ fn alertmanager(message: &Notification) -> String {
 }
 
 /// Builds one Alertmanager alert. Alertmanager identifies alerts by their labels, so the labels
-/// name only the affected target or agent, and not its state.
+/// say what is affected, but not what state it is in.
 fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
     let since = event.is.since.min(message.at);
     let is_alive = event.is.condition == Condition::Alive;
@@ -313,13 +321,18 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
         (since, message.at.after(FIRING_FOR))
     };
 
+    let Labels { manager, name, group, tags, serial } = labels_of(message, event);
+    let tags: Vec<&str> = tags.iter().map(|tag| tag.as_str()).collect();
     object(|o| {
         o.object("labels", |o| {
             o.str("alertname", if is_alive { "Watchdog" } else { "tcpmon" })
-                .str("manager", message.manager.as_str());
+                .field("manager", &manager);
             if !is_about_manager {
-                o.str(event.subject.key(), event.subject.name().as_str());
+                o.field(event.subject.key(), &name);
             }
+            o.field("group", &group)
+                .field("tags", &(!tags.is_empty()).then(|| tags.join(",")))
+                .field("incident", &serial.map(|serial| serial.to_string()));
         })
         .object("annotations", |o| {
             o.str("summary", &text::escape(&event.text));
@@ -619,6 +632,18 @@ pub(super) mod tests {
         let test = Notification { test: true, ..message(&[&up]) };
         assert!(alert(&test).contains(r#""endsAt":"2025-11-25T02:40:10.000Z""#));
         assert!(posted(&test, &PayloadFormat::PagerDuty).body.contains("trigger"));
+    }
+
+    #[test]
+    fn an_incident_is_sent_under_its_own_labels() {
+        let labels =
+            r#"{"labels":{"manager":"m","name":"old","group":"shop","tags":["a","b"],"serial":2},"#;
+        let message = message(&[&DOWN.replacen('{', labels, 1)]);
+        let alert = posted(&message, &PayloadFormat::Alertmanager).body;
+        let expected = r#"{"alertname":"tcpmon","manager":"m","target":"old","group":"shop","tags":"a,b","incident":"2"}"#;
+        assert!(alert.contains(expected), "{alert}");
+        let page = posted(&message, &PayloadFormat::PagerDuty).body;
+        assert!(page.contains(r#""dedup_key":"m/target/old/2""#), "{page}");
     }
 
     /// For Alertmanager, a watchdog is an alert that always fires, under this name.

@@ -168,6 +168,7 @@ fn an_outage_may_end_in_only_one_message() {
         why: None,
         text: String::new(),
         agents: Vec::new(),
+        labels: None,
     };
     let message = |id: &str, change: Change| Notification {
         id: id.to_string(),

@@ -8,7 +8,7 @@ use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, EventKind, Subject, TimedCondition,
+    AlertEvent, AlertRule, Change, Condition, EventKind, PayloadFormat, Subject, TimedCondition,
 };
 use crate::model::config::Selection;
 use crate::model::{Name, Wall};
@@ -49,6 +49,26 @@ impl Comparison<'_> {
         changes
     }
 
+    /// Returns the reminders that keep Alertmanager from resolving the alerts about which there is
+    /// nothing to say, because their subjects are muted or their state is unknown. `differences`
+    /// holds the changes that are due anyway.
+    pub(super) fn renewals(&self, differences: &[Change], now: Wall) -> Vec<Change> {
+        if self.rule.form() != Some(&PayloadFormat::Alertmanager) {
+            return Vec::new();
+        }
+        let changed: BTreeSet<&Subject> =
+            differences.iter().map(|change| &change.subject).collect();
+        let mut renewals = Vec::new();
+        for (subject, known) in &self.state.notified {
+            // A watchdog alert is meant to expire, and renewing one that never arrived would page.
+            let is_open = !known.is_over() && !known.unsure && known.condition != Condition::Alive;
+            if is_open && self.is_news(*known, known.timed(), now) && !changed.contains(subject) {
+                renewals.push(Change::new(subject.clone(), known.timed(), known.timed()));
+            }
+        }
+        renewals
+    }
+
     /// Returns the change to report for `subject`, if any.
     ///
     /// `last_outage` is the recovery event of the subject's most recent finished outage. Its
@@ -60,7 +80,7 @@ impl Comparison<'_> {
         subject: Subject,
         now: Wall,
     ) -> Option<Change> {
-        let is = self.wanted_condition(source, &subject)?;
+        let is = self.wanted_condition(source, &subject, now)?;
         let notified = self.last_certain_notification(&subject, is, now);
         // Use `last_outage` only if the last notification to this receiver said that the target was
         // down, and `last_outage` ended after the start time given in that notification.
@@ -122,8 +142,28 @@ impl Comparison<'_> {
         &self,
         source: &impl AlertSource,
         subject: &Subject,
+        now: Wall,
     ) -> Option<TimedCondition> {
-        let current = source.fact(subject)?;
+        if let Some(current) = source.fact(subject) {
+            return self.as_reported(source, subject, current);
+        }
+        if !self.rule.has_incidents() {
+            return None;
+        }
+        // Resolving an incident pages nobody, so it needn't wait for the end of a silence.
+        if !self.concerns(subject) {
+            return Some(Condition::Gone.since(now));
+        }
+        self.as_reported(source, subject, source.muted_fact(subject)?).filter(|is| is.is_fine())
+    }
+
+    /// Translates the `current` condition of `subject` for [`Self::wanted_condition`].
+    fn as_reported(
+        &self,
+        source: &impl AlertSource,
+        subject: &Subject,
+        current: TimedCondition,
+    ) -> Option<TimedCondition> {
         let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,
             _ if self.visible_trouble(source, subject, current) == VisibleTrouble::Unaffected => {

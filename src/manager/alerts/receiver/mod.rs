@@ -16,23 +16,27 @@
 //! watchdog messages, so the same comparison catches it up afterwards.
 
 mod comparison;
+mod identities;
 mod outcomes;
 mod recipients;
 mod state;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use self::comparison::Comparison;
+use self::identities::Routing;
 use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::time_zone::Zone;
 use crate::manager::board::AlertSource;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, DeliveryMethod, EventKind, Notification, PayloadFormat, Subject,
+    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification,
+    PayloadFormat, Subject,
 };
-use crate::model::config::Selection;
+use crate::model::config::{Fleet, Selection};
 use crate::model::{Name, Wall};
 
 /// How long to keep retrying a message. After that, it is abandoned and a new one is built from the
@@ -70,6 +74,7 @@ pub struct Receiver {
     part: Selection,
     /// The time zone of the rule's quiet hours.
     zone: Zone,
+    routing: Arc<Routing>,
     pub state: ReceiverState,
     /// When the receiver began collecting changes for its next message (the `group_wait` period),
     /// or `None` if it isn't collecting any.
@@ -144,6 +149,11 @@ impl Receiver {
         self.zone = zone;
     }
 
+    /// Takes from `fleet` the groups and tags with which new incidents are labelled.
+    pub(crate) fn set_routing(&mut self, fleet: &Fleet) {
+        self.routing = Arc::new(Routing::new(&self.rule, fleet));
+    }
+
     /// Returns when the quiet hours end, or `None` if `at` is outside them.
     pub(crate) fn quiet_until(&self, at: Wall) -> Option<Wall> {
         self.rule.quiet?.end_after(at, &self.zone)
@@ -154,8 +164,10 @@ impl Receiver {
     /// Besides watchdog messages, that applies to renewals of Alertmanager's alerts. They notify
     /// nobody, and without them it would resolve outages that are still going on.
     fn ignores_quiet_hours(&self, change: &Change) -> bool {
-        let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager)
-            && !change.is.differs_from(change.was);
+        let was_open = !matches!(change.was.condition, Condition::Fine | Condition::Gone);
+        let is_same_alert =
+            !change.is.differs_from(change.was) || (was_open && !change.is_recovery());
+        let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager) && is_same_alert;
         change.on == EventKind::Alive || is_renewal
     }
 
@@ -188,6 +200,7 @@ impl Receiver {
             self.state.ended_notified = Some(source.last_outage_no());
             self.save_at = Some(now);
         }
+        self.state.sync_opened(&self.rule, manager);
         if self.state.apply_renames(&self.rule, &self.part, source.catalogue()) {
             self.save_at = Some(now);
         }
@@ -208,6 +221,10 @@ impl Receiver {
             texts.insert(change.subject.clone(), text);
             differences.push(change);
         }
+        let renewals = comparison.renewals(&differences, now);
+        let renewed: HashSet<Subject> =
+            renewals.iter().map(|change| change.subject.clone()).collect();
+        differences.extend(renewals);
         self.apply_review(incidents, &review, now);
 
         let mut last_outage_no = Some(source.last_outage_no());
@@ -226,8 +243,11 @@ impl Receiver {
             self.waiting_since = None;
         }
         let grouping_since = self.waiting_since;
-        let (events, unwanted) =
+        let (mut events, unwanted) =
             self.comparison().pick_events(source, differences, &texts, finished_outages);
+        for event in events.iter_mut().filter(|event| renewed.contains(&event.subject)) {
+            event.text = self.state.last_summary(event);
+        }
         for change in &unwanted {
             self.state.skip(&self.rule, change, now);
             self.save_at = Some(now);
@@ -276,10 +296,13 @@ impl Receiver {
     /// Starts the delivery of `message`, which is first saved to disk and then sent.
     fn begin_delivery(
         &mut self,
-        message: Notification,
+        mut message: Notification,
         last_outage_no: Option<u64>,
         review: &Review,
     ) {
+        if self.rule.has_incidents() {
+            self.state.label_events(&mut message, &self.routing);
+        }
         let now = message.at;
         if message.events.len() >= BURST_MIN {
             self.burst_at = Some(now);

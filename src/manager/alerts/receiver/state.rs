@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use super::identities::Opened;
 use super::recipients::Recipients;
 use crate::base::json::object_fields;
 use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, Subject, TimedCondition,
 };
-use crate::model::config::{Catalogue, Selection};
+use crate::model::config::{Catalogue, FORGOTTEN, Selection};
 use crate::model::{Name, Wall};
 use crate::net::delivery::Attempt;
 
@@ -69,6 +70,9 @@ pub struct ReceiverState {
     /// The start and end of the last problem of each site whose recovery was reported. The agent's
     /// records may reveal that problem only later, and it must not be reported again then.
     pub(crate) site_problems: Option<Vec<(Subject, (Wall, Wall))>>,
+    /// The identities of the problems in `notified` and `in_flight`, if the receiver
+    /// [has incidents](AlertRule::has_incidents).
+    pub(crate) opened: Option<BTreeMap<Subject, Opened>>,
 }
 
 object_fields!(Notified: condition, since, at, unsure or false, thread);
@@ -84,12 +88,12 @@ impl Notified {
 
     /// Returns whether the reported problem has ended. Entries for ended problems are kept only for
     /// receivers that need recovery messages to be repeated, such as Alertmanager.
-    fn is_over(&self) -> bool {
+    pub(super) fn is_over(&self) -> bool {
         matches!(self.condition, Condition::Fine | Condition::Gone)
     }
 }
 
-object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients, site_problems);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients, site_problems, opened);
 
 impl ReceiverState {
     /// Puts `message` in flight. Once it is delivered, the receiver knows of the finished outages up
@@ -269,9 +273,9 @@ impl ReceiverState {
 
     /// Applies target renames to this state, and returns whether it needs to be saved.
     ///
-    /// If the receiver is an incident service such as PagerDuty, open problems keep their old
-    /// target name, because an incident must be resolved under the name that it was opened with.
-    /// They also keep it if the target has left `audience`, because its new name is somebody else's.
+    /// A problem keeps its old name if the target has left `audience`, because the new name is
+    /// somebody else's. So does an incident whose target was removed with its data, because all
+    /// such targets share one name, and each incident must be resolved.
     pub(super) fn apply_renames(
         &mut self,
         rule: &AlertRule,
@@ -292,16 +296,18 @@ impl ReceiverState {
             incident.targets = incident.targets.iter().map(current_name).collect();
             needs_saving = true;
         }
-        if !rule.has_incidents() {
-            let visible_name = |name: &Name| match catalogue.holder(name, named_at) {
-                Some(target) if !audience.has_part(target, target.group_at(Wall::LAST)) => {
-                    name.clone()
-                }
-                _ => current_name(name),
-            };
-            let all = std::mem::take(&mut self.notified).into_iter();
-            self.notified =
-                all.map(|(subject, notified)| (subject.renamed(visible_name), notified)).collect();
+        let visible_name = |name: &Name| {
+            let current = current_name(name);
+            let has_left = catalogue
+                .holder(name, named_at)
+                .is_some_and(|target| !audience.has_part(target, target.group_at(Wall::LAST)));
+            let is_forgotten = rule.has_incidents() && current.as_str() == FORGOTTEN;
+            if has_left || is_forgotten { name.clone() } else { current }
+        };
+        self.notified = rename_keys(std::mem::take(&mut self.notified), visible_name);
+        if let Some(opened) = self.opened.take() {
+            self.opened = Some(rename_keys(opened, visible_name));
+            needs_saving = true;
         }
         needs_saving
     }
@@ -350,6 +356,17 @@ impl ReceiverState {
         }
         times
     }
+}
+
+fn rename_keys<T>(
+    map: BTreeMap<Subject, T>,
+    rename: impl Fn(&Name) -> Name,
+) -> BTreeMap<Subject, T> {
+    let mut renamed = BTreeMap::new();
+    for (subject, value) in map {
+        renamed.insert(subject.renamed(&rename), value);
+    }
+    renamed
 }
 
 /// Returns whether a site in this condition is down, flapping, degraded or on its backup line.
