@@ -463,8 +463,25 @@ pub(crate) mod in_manager_command_status {
 }
 
 pub(crate) mod in_manager_display_locations {
-    use crate::model::FailureKind;
+    use crate::base::time_zone::Zone;
+    use crate::manager::board::{AgentStatus, TargetStatus};
+    use crate::manager::display::locations::{describe_missing_agents, reason, remarks};
     use crate::model::wording::Reason;
+    use crate::model::{FailureKind, Wall};
+
+    /// Returns all notes on a target, the reason for its failure first.
+    pub fn notes(
+        target: &TargetStatus<'_>,
+        agents: &[AgentStatus],
+        now: Wall,
+        zone: &Zone,
+    ) -> String {
+        let mut notes = Vec::from_iter(reason(target));
+        notes.extend(remarks(target, agents, now, zone));
+        notes.extend(describe_missing_agents(target, agents));
+        notes.extend(target.muted.map(|cause| cause.to_string()));
+        notes.join(", ")
+    }
 
     /// Returns a short label for a failure kind.
     pub fn failure_label(why: FailureKind) -> &'static str {

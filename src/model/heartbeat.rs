@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cron::Cron;
-use super::wording::RunResult;
 use super::{FailureKind, Wall};
 use crate::base::crypto::sha256;
 use crate::base::time_zone::Zone;
@@ -120,10 +119,6 @@ pub struct JobRun {
 }
 
 impl JobRun {
-    pub(crate) fn result(self) -> RunResult {
-        if self.has_failed { RunResult::Failed } else { RunResult::Succeeded }
-    }
-
     /// Converts the time to the manager's clock, given the time of its record on both clocks.
     pub(crate) fn on_manager_clock(self, agent_time: Wall, manager_time: Wall) -> JobRun {
         JobRun { at: manager_time.before(agent_time.since(self.at)), ..self }

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use super::heartbeat::JobRun;
 use super::{CheckKind, FailureKind};
 use crate::base::keyword::words;
 use crate::base::text::format_list;
@@ -269,6 +270,10 @@ pub(crate) enum RunResult {
 }
 
 impl RunResult {
+    pub fn of(run: JobRun) -> RunResult {
+        if run.has_failed { RunResult::Failed } else { RunResult::Succeeded }
+    }
+
     pub fn word(self) -> &'static str {
         match self {
             RunResult::Succeeded => "succeeded",

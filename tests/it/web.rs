@@ -194,7 +194,7 @@ fn the_page_shows_current_states_and_live_changes() {
     page.status(200)
         .has("<title>1 of 2 targets is down · A &lt;b&gt;</title>")
         .has("<tr class=\"down\"><th scope=\"row\"><a class=\"i\" href=\"target/t1\">t1</a></th><td class=\"down\">refused</td>")
-        .has(":9 · refused</td>")
+        .has("<td class=\"why\">refused · ")
         .has("<a href=\"target/t0\" data-t=\"prod\">t0</a>")
         .has("<h3>shop</h3><small>1 up</small>")
         .has("<h2>Seen from</h2><span class=\"i up\"><a href=\"site/attic\">attic")
@@ -243,7 +243,7 @@ fn the_page_shows_current_states_and_live_changes() {
     });
     manager.kill();
     let (_manager, http) = serve(&site, &[]);
-    get(http, "/").has(">t0</a>").has("up after ");
+    get(http, "/").has(">t0</a>").has("was down");
 }
 
 #[test]
@@ -349,8 +349,8 @@ fn the_options_decide_who_can_see_the_pages() {
     get(http, "/healthz").status(200);
     let bearer = [("Authorization", "Bearer 0123456789abcdef")];
     get_with(http, "/api/v1/status", &bearer).status(200).has("attic");
-    get_with(http, "/", &bearer).has("t-t0").lacks("log in");
-    get(http, "/").has("<a href=\"./login\">log in</a>");
+    get_with(http, "/", &bearer).has("t-t0").lacks("public view");
+    get(http, "/").has("This is the public view. <a href=\"./login\">Log in</a>");
     let asked = get(http, "/login");
     asked.status(401);
     assert!(asked.header("www-authenticate").unwrap().starts_with("Basic "));

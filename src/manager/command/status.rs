@@ -4,24 +4,28 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::text::escape;
 use crate::base::text::table::following_table;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_age, pluralize};
+use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::AgentStatus;
-use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
+use crate::manager::board::{FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::site_status::{AGENT, site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, tokens};
 use crate::manager::display::json;
+use crate::manager::display::locations::strip_connect_prefix;
 use crate::manager::display::view::{short_tables, tables, targets_table};
+use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
 use crate::model::alert::Subject;
 use crate::model::config::FleetAgent;
-use crate::model::config::{Fleet, settings};
+use crate::model::config::{Fleet, FleetTarget, settings};
 use crate::model::maintenance::Span;
+use crate::model::wording::RunResult;
 use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::terminal;
@@ -274,7 +278,7 @@ fn target_details(
     }
 
     let notes = core.board().notes_of(target.name);
-    let outages = outage_rows(&core.board(), target.name, &snapshot.zone);
+    let outages = outage_rows(core, target.name, snapshot);
     let outage_title = format!("OUTAGE ({})", snapshot.zone);
 
     let fleet = core.fleet();
@@ -302,23 +306,52 @@ fn target_details(
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
         + &probers.map(|probers| format!("\nprobed by {probers}\n")).unwrap_or_default()
+        + &describe_check(&fleet, target, &snapshot.zone)
         + &url.unwrap_or_default()
         + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
         + &following_table(["UP FROM", "NOTE"], notes)
-        + &following_table([&outage_title, "UNTIL", "LASTED"], outages)
+        + &following_table([&outage_title, "UNTIL", "LASTED", "WHY"], outages)
         + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
         + &following_table(["SETTING", "VALUE", "MEANING"], effective_settings)
 }
 
-/// Returns the start, end and length of a target's latest outages, the newest first.
-fn outage_rows(board: &Board, target: &Name, zone: &Zone) -> Vec<[String; 3]> {
+/// Returns the start, end, length and cause of a target's latest outages, the newest first.
+fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 4]> {
+    let mut outages = core.board().ended(target);
+    outages.sort_by_key(|outage| outage.from);
     let mut rows = Vec::new();
-    for &FinishedOutage { from, until, .. } in board.ended(target).iter().rev().take(OUTAGES_MAX) {
-        let uncounted = Duration::from_millis(board.uncounted_ms(target, Span { from, until }));
-        let lasted = until.since(from).saturating_sub(uncounted);
-        rows.push([zone.local(from).compact(), zone.local(until).compact(), format_age(lasted)]);
+    for &FinishedOutage { from, until, .. } in outages.iter().rev().take(OUTAGES_MAX) {
+        let span = Span { from, until };
+        let uncounted = Duration::from_millis(core.board().uncounted_ms(target, span));
+        let lasted = format_incident_length(until.since(from).saturating_sub(uncounted));
+        let why = match past_outages::cause(core.data(), &core.fleet(), target, span, snapshot.now)
+        {
+            Ok(cause) => cause.map(|cause| strip_connect_prefix(&cause.text)).unwrap_or_default(),
+            Err(error) => format!("unknown: {error}"),
+        };
+        let [from, until] = [from, until].map(|at| snapshot.zone.local(at).compact());
+        rows.push([from, until, lasted, why]);
     }
     rows
+}
+
+/// Returns lines that say what a target's check does, and when a heartbeat's job ran and is due.
+fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> String {
+    let mut facts = fleet.target(target.name).map(FleetTarget::describe_check).unwrap_or_default();
+    for row in &target.rows {
+        if let Some(run) = row.last_run {
+            facts.push((
+                "Last run",
+                format!("{}, {}", zone.local(run.at), RunResult::of(run).word()),
+            ));
+        }
+        facts.extend(row.next_due.map(|due| ("Next run due", zone.local(due).to_string())));
+    }
+    let mut out = String::new();
+    for (label, value) in facts {
+        out += &format!("{}: {}\n", label.to_lowercase(), escape(&value));
+    }
+    out
 }
 
 /// Returns a receiver's name, its last notification about `target`, and the reason why the next

@@ -232,15 +232,6 @@ pub fn strip_connect_prefix(text: &str) -> String {
     rest.split_once(": ").map_or(text.to_string(), |(_, cause)| format!("{before}{cause}"))
 }
 
-/// Returns all that there is to say about a target that is shown on its own.
-pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall, zone: &Zone) -> String {
-    let mut notes = Vec::from_iter(reason(target));
-    notes.extend(remarks(target, agents, now, zone));
-    notes.extend(describe_missing_agents(target, agents));
-    notes.extend(target.muted.map(|cause| cause.to_string()));
-    notes.join(", ")
-}
-
 /// Returns the error with which a target fails, overall or from some locations.
 pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
     let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);

@@ -19,7 +19,7 @@ pub(crate) fn latest_runs(
     outages: &[DownSpan],
     timing: &Timing,
 ) -> Vec<RunResult> {
-    let mut runs: Vec<_> = check_ins.iter().map(|run| (run.at, run.result())).collect();
+    let mut runs: Vec<_> = check_ins.iter().map(|run| (run.at, RunResult::of(*run))).collect();
     let grace = timing.effective_grace();
     let first_known = check_ins.first().map_or(Wall(0), |run| run.at.before(TOLERANCE));
     for outage in outages.iter().rev().take(RUNS_MAX) {

@@ -1,44 +1,32 @@
-//! Building blocks for the web pages: the table of targets, strips of uptime bars, and labels for
-//! states, causes, times and statistics.
-//!
-//! While there is less than about two days of history, most hourly bars would be empty, so the
-//! table shows one bar per recent probe instead.
+//! Building blocks for the web pages: the table of targets, and labels for states, causes, times and
+//! statistics.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::View;
 use super::page::Page;
+use super::strip::{Scale, run_strip, time_strip};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
-use crate::base::units::pluralize;
 use crate::manager::board::{
     RowStatus, State, TargetStatus, describe_observers, describe_slow_criteria,
 };
-use crate::manager::display::locations::{StateClass, class, notes};
+use crate::manager::display::locations::{
+    StateClass, class, reason, remarks, strip_connect_prefix,
+};
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
+use crate::manager::history::window::Outage;
 use crate::manager::silences::Cause;
 use crate::model::stats::charts::Series;
-use crate::model::stats::{CompactLatency, percent};
+use crate::model::stats::percent;
+use crate::model::wording::{RunResult, Status};
 use crate::model::{Name, Wall};
 
 /// Maximum number of bytes to display of text from other hosts, such as an error message or a
 /// certificate's issuer.
 pub const TEXT_LEN_MAX: usize = 160;
-/// Number of recent probes that are shown as bars while there is too little history for hourly
-/// bars.
-const PROBE_BARS: usize = 30;
-/// Number of uptime bars shown per target.
-pub const BARS: usize = Series::Hours.size().1;
-/// Distance from the start of one hourly or daily bar to the start of the next, in pixels.
-const HISTORY_PITCH: usize = 4;
-/// Width in pixels of a bar that shows a single probe, including the gap to the next bar.
-const PROBE_PITCH: usize = 12;
-/// Hourly uptime bars are shown only if the history is at least this long. With a shorter history,
-/// more than half of the bars would be empty, so individual probes are shown instead.
-const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
 pub fn list_or_message(css_class: &str, items: Html, if_empty: &str) -> Html {
@@ -54,49 +42,66 @@ pub fn list_item(class: StateClass, subject: Html, time: Html, text: impl ToHtml
     html!("<li class=\"{}\">{}{}<span>{}</span></li>", class, subject, time, text)
 }
 
+pub fn target_link(target: &Name) -> Html {
+    html!("<a class=\"i\" href=\"target/{}\">{}</a>", target, target)
+}
+
+/// Formats a link from the status page to the page of an agent's site.
+pub fn site_link(agent: &Name, css_class: &str, text: impl ToHtml) -> Html {
+    html!("<a class=\"{}\" href=\"site/{}\">{}</a>", css_class, agent, text)
+}
+
+/// Returns the error with which an outage began, if the audience may see it.
+pub fn describe_cause(outage: &Outage) -> Option<String> {
+    let text = strip_connect_prefix(&outage.cause.as_ref()?.text);
+    Some(truncate(&text, TEXT_LEN_MAX).to_string())
+}
+
 /// Formats a target's state. Unless the target is up, this includes how long it has been in that
 /// state.
 fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     if let Some(cause) = status.muted {
         return element("b", if cause == Cause::Maintenance { "Maintenance" } else { "Silenced" });
     }
-    let word = match status.state {
-        _ if status.flapping => "Flapping",
-        State::Down => "Down",
-        State::Unreachable => "Unreachable",
-        State::Slow => "Slow",
-        State::Stale => "No data",
-        State::Unknown if status.is_waiting => "Waiting",
-        State::Unknown => "Unknown",
-        State::Up => return html!("Up"),
-    };
-    match status.since {
-        Some(since) if status.state != State::Up => {
-            html!("<b>{} {}</b>", word, format_elapsed(view.now.since(since)))
-        }
-        _ => html!("<b>{}</b>", word),
+    let label = status.status().label();
+    match (status.status(), status.since) {
+        (Status::Up, _) => Html::text(label),
+        (Status::Flapping, _) | (_, None) => element("b", label),
+        (_, Some(since)) => html!("<b>{} {}</b>", label, format_elapsed(view.now.since(since))),
     }
 }
 
-/// Returns the HTML notes on a target's failure and certificate, which are for the operator.
+/// Returns the notes on a target's failure and certificate, which are for the operator.
 pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
     let (Some(operator), Some(target)) = (&view.operator, view.find(status.name.as_str())) else {
         return Html::default();
     };
 
-    let mut parts = vec![notes(status, &view.agents, view.now, &view.zone)];
+    let mut parts =
+        Vec::from_iter(reason(status).map(|text| truncate(&text, TEXT_LEN_MAX).to_string()));
     if status.state == State::Slow {
         let rules = operator.fleet.rules_of(operator.config(target));
         parts.extend(describe_slow_criteria(&rules, status.loss, |limit: Duration| {
             format!("{} ms", format_ms(Some(limit.as_micros() as u64)))
         }));
     }
-    parts.retain(|part| !part.is_empty());
+    parts.extend(remarks(status, &view.agents, view.now, &view.zone));
 
-    let notes = parts.join(", ");
-    let notes = Html::text(truncate(&notes, TEXT_LEN_MAX));
+    let notes = Html::text(parts.join(", "));
     let is_warning = class(status) == StateClass::Up && !notes.is_empty();
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
+}
+
+/// Describes a heartbeat's last run and when the next one is due. Empty for any other target.
+fn describe_runs(view: &View, status: &TargetStatus<'_>) -> Html {
+    let Some(row) = status.rows.first() else { return Html::default() };
+    let time = |at| time_element(at, view.now, &view.zone);
+    let last =
+        row.last_run.map(|run| html!("last run {} {}", time(run.at), RunResult::of(run).word()));
+    let next = row.next_due.map(|due| {
+        html!("{} {}", if due > view.now { "next due" } else { "the next was due" }, time(due))
+    });
+    Html::join(last.into_iter().chain(next), ", ")
 }
 
 /// Describes which agents saw an outage, or returns `None` if none did. `total` is the number of
@@ -185,99 +190,6 @@ pub fn tile(title: &str, value: Html, note: &str) -> Html {
     html!("<small>{}</small><strong>{}</strong><small>{}</small>", title, value, note)
 }
 
-/// The appearance of one uptime bar. The variants are in the order in which they are drawn.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum BarStyle {
-    /// The target was down for at least a tenth of the bar's period.
-    Down,
-    /// The bar's whole period is before the start of the recorded history.
-    Empty,
-    Maintenance,
-    /// Some probes failed during the bar's period.
-    Partial,
-    Up,
-    NoData,
-}
-
-impl BarStyle {
-    fn from_bar(Bar { uptime, probes }: &Bar) -> BarStyle {
-        match (uptime.known_ms, uptime.down_ms) {
-            (0, _) if uptime.excluded_ms > 0 => BarStyle::Maintenance,
-            (0, _) => BarStyle::NoData,
-            (known, down) if down > 0 && down * 10 >= known => BarStyle::Down,
-            (_, 0) if probes.lost == 0 => BarStyle::Up,
-            _ => BarStyle::Partial,
-        }
-    }
-
-    /// Returns the bar's CSS class. The page's script also uses it to choose a tooltip.
-    fn css_class(self) -> char {
-        match self {
-            BarStyle::Down => 'd',
-            BarStyle::Empty => 'e',
-            BarStyle::Maintenance => 'm',
-            BarStyle::Partial => 'p',
-            BarStyle::Up => 'u',
-            BarStyle::NoData => 'x',
-        }
-    }
-}
-
-/// Draws one uptime bar per hour or day. The first `empty_count` bars are drawn empty, because they
-/// predate the history. If `is_down` is set, the last bar is drawn as down to show the ongoing
-/// outage.
-fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) -> Html {
-    let mut styles: Vec<BarStyle> = bars.iter().map(BarStyle::from_bar).collect();
-    styles[..empty_count.min(bars.len())].fill(BarStyle::Empty);
-    if is_down {
-        if let Some(last) = styles.last_mut() {
-            *last = BarStyle::Down;
-        }
-    }
-    draw_strip(&styles, HISTORY_PITCH, unit.as_str())
-}
-
-/// Draws one bar per recent probe. This replaces the uptime bars while there is little history.
-fn probe_strip(recent: &[CompactLatency]) -> Html {
-    if recent.is_empty() {
-        return Html::default();
-    }
-    let latest = &recent[recent.len().saturating_sub(PROBE_BARS)..];
-    let mut styles = vec![BarStyle::Empty; PROBE_BARS - latest.len()];
-    for result in latest {
-        styles.push(if result.is_some() { BarStyle::Up } else { BarStyle::Down });
-    }
-    draw_strip(&styles, PROBE_PITCH, "probe")
-}
-
-/// Draws bars `pitch` pixels apart, with one dashed path per style. `unit` names what one bar
-/// represents, for screen readers.
-fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> Html {
-    let mut paths = BTreeMap::<BarStyle, String>::new();
-    let mut x = 0;
-    for run in styles.chunk_by(|a, b| a == b) {
-        let width = run.len() * pitch;
-        *paths.entry(run[0]).or_default() += &format!("M{x} 10h{width}");
-        x += width;
-    }
-
-    // Adjacent bars are drawn as one dashed SVG line, with one dash per bar. The style sheet's dash
-    // pattern fits hourly and daily bars. Override it for bars that each show a single probe,
-    // because they are spaced differently.
-    let dashes =
-        if pitch == HISTORY_PITCH { html!("") } else { html!(" stroke-dasharray=\"11 1\"") };
-    let mut content = Html::default();
-    for (style, data) in paths {
-        content += html!("<path class=\"{}\"{} d=\"{}\"/>", style.css_class(), dashes, data);
-    }
-
-    let failed_count =
-        styles.iter().filter(|style| matches!(style, BarStyle::Partial | BarStyle::Down)).count();
-    let failed =
-        if failed_count == 0 { format!("no {unit}s") } else { pluralize(failed_count, unit) };
-    html!("<svg role=\"img\" aria-label=\"{} with failures\">{}</svg>", failed, content)
-}
-
 /// The opening tags and the header row of a table of targets or agents.
 pub const TABLE_HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95<th>Uptime 24 h<th>30 d<th>Latest</thead><tbody>\n";
 
@@ -314,8 +226,7 @@ impl UptimeSummary {
 /// The settings shared by all rows of a table.
 pub struct Table<'v> {
     pub view: &'v View,
-    /// The period that one uptime bar represents.
-    pub bar_unit: Series,
+    pub scale: Scale,
     /// The age of the oldest data in any row of the table.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
@@ -323,31 +234,30 @@ pub struct Table<'v> {
 }
 
 impl<'v> Table<'v> {
-    /// Creates a table in which each uptime bar covers one `bar_unit`. `total` is the combined
-    /// uptime of all rows, and is only used to find out how far back the history goes.
-    pub fn new(view: &'v View, bar_unit: Series, total: &UptimeSummary) -> Table<'v> {
+    /// Creates a table whose bars are those of `series`, once the history is long enough. `total` is
+    /// the combined uptime of all rows, and is only used to find out how far back the history goes.
+    pub fn new(view: &'v View, series: Series, total: &UptimeSummary) -> Table<'v> {
         let age = view.now.since(total.since.unwrap_or(view.now));
-        Table { view, bar_unit, age, has_silences: false }
+        Table { view, scale: Scale::new(age, series), age, has_silences: false }
     }
 
-    /// Returns whether the recorded history is so short that more than half of the hourly uptime
-    /// bars would be empty.
+    /// Returns whether the recorded history is too short for hourly bars.
     pub fn has_short_history(&self) -> bool {
-        self.age < SHORT_HISTORY
+        matches!(self.scale, Scale::Recent(_))
     }
 
     /// Formats the column headings. `first` is the heading of the name column, and `bars` is the
-    /// heading of the uptime bars. Until enough history has been recorded, the bars show individual
-    /// probes, and a fixed heading is used instead of `bars`.
+    /// heading of the uptime bars unless the history is short.
     pub fn column_headings(&self, first: Html, mut bars: Html) -> Html {
         let window = format_window(30, self.age);
         let mut day_heading = "uptime 24 h";
         let mut month_heading = Html::text(&window);
-        if self.has_short_history() {
+        if let Scale::Recent(length) = self.scale {
             day_heading = "";
             month_heading =
                 html!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
-            bars = html!("<i>{} </i>probes", PROBE_BARS);
+            let total = format_elapsed(length * self.scale.size().1 as u32);
+            bars = html!("<i>last {}, </i>{} per bar", total, format_elapsed(length));
         }
         html!(
             "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{}</span><span>{}</span><p><span>{}</span><span>now</span></p></div>",
@@ -376,86 +286,75 @@ impl<'v> Table<'v> {
         if self.has_short_history() {
             return Html::default();
         }
-        let mut totals = vec![Bar::default(); BARS];
+        let mut totals = vec![Bar::default(); self.scale.size().1];
         for target in targets {
-            for (total, bar) in totals.iter_mut().zip(self.view.bars(target, None, self.bar_unit)) {
+            for (total, bar) in totals.iter_mut().zip(self.view.bars(target, None, self.scale)) {
                 total.merge(&bar);
             }
         }
-        history_strip(&totals, self.bars_before_history(summary), self.bar_unit, false)
+        let now = self.view.now;
+        time_strip(&totals, self.scale, summary.since.unwrap_or(now), None, now)
     }
 
-    /// Returns the number of leading uptime bars that cover the time before the recorded history
-    /// begins.
-    fn bars_before_history(&self, summary: &UptimeSummary) -> usize {
-        let since = summary.since.unwrap_or(self.view.now);
-        let begins = self.bar_unit.begins(self.view.now);
-        (since.since(begins).as_millis() as u64 / self.bar_unit.size().0) as usize
+    /// Draws a target's bars, overall or as `agent` saw it.
+    fn strip(&self, status: &TargetStatus<'_>, agent: Option<&Name>, since: Option<Wall>) -> Html {
+        let view = self.view;
+        if let Some(runs) = view.runs(status) {
+            return run_strip(&runs, status.state.is_responding().is_none());
+        }
+        let bars = view.bars(status.name, agent, self.scale);
+        time_strip(&bars, self.scale, since.unwrap_or(view.now), Some(&status.overall), view.now)
     }
 
     /// Adds a table row for a target. If `agent_row` is set, the row shows only that agent's
-    /// results.  `heading` is the content of the first cell.
+    /// results. `heading` is the content of the first cell, and `detail` the line below the row.
     pub fn add_row(
         &self,
         page: &mut Page,
         id: &str,
-        heading: Html,
+        [heading, detail]: [Html; 2],
         status: &TargetStatus<'_>,
         agent_row: Option<&RowStatus>,
     ) {
         let agent = agent_row.map(|row| &row.agent);
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
-        let strip = if self.has_short_history() {
-            // Prefer to show the probes of an agent that agrees with the target's overall state,
-            // because they are the most representative.
-            let rows = status.rows.iter().copied().chain(agent_row);
-            let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
-            probe_strip(row.map_or(&[], |row| &row.recent))
-        } else {
-            let bars = self.view.bars(status.name, agent, self.bar_unit);
-            history_strip(
-                &bars,
-                self.bars_before_history(&summary),
-                self.bar_unit,
-                class(status) == StateClass::Down,
-            )
-        };
-        let current_us = match status.state {
-            State::Up | State::Slow => status.last_us,
-            _ => None,
-        };
+        let current_us = status.last_us.filter(|_| status.state.is_responding() == Some(true));
+        let recent = |us: Option<u64>| format_ms(us.filter(|_| status.state != State::Stale));
 
         let cells = [
             ("th scope=\"row\" class=\"i\"", heading),
             ("td", state_label(self.view, status)),
-            ("td", Html::text(format_ms(current_us))),
-            ("td", Html::text(format_ms(status.latest.p50_us))),
-            ("td", Html::text(format_ms(status.latest.p95_us))),
+            ("td", current_us.map(|us| Html::text(format_ms(Some(us)))).unwrap_or_default()),
+            ("td", Html::text(recent(status.latest.p50_us))),
+            ("td", Html::text(recent(status.latest.p95_us))),
             ("td", day),
             ("td", month),
-            ("td class=\"g\"", strip),
-            ("td class=\"why\"", self.detail_line(status, agent_row.is_none())),
+            ("td class=\"g\"", self.strip(status, agent, summary.since)),
+            ("td class=\"why\"", detail),
         ];
         page.add_live_element(id, class(status).as_str(), "tr", &cells);
     }
 
-    /// Formats the line below a target's table row: the address, the failure reason and a link to
-    /// silence the target.
-    fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> Html {
-        let mut parts = Vec::new();
-        if has_address && class(status) <= StateClass::Slow {
+    /// Formats the line below a target's row on the status page: the reason for a failure, a
+    /// heartbeat's runs, and a link to silence the target.
+    pub fn detail_line(&self, status: &TargetStatus<'_>) -> Html {
+        let mut parts = vec![notes_html(self.view, status), describe_runs(self.view, status)];
+        if shows_address_below(status) {
             let target = self.view.find(status.name.as_str());
             parts.extend(target.and_then(|target| self.view.address(target)).map(Html::text));
         }
-        parts.push(notes_html(self.view, status));
-
         if self.has_silences {
             parts.extend(silence_link(status));
         }
-
         Html::join(parts, " · ")
     }
+}
+
+/// Returns whether a target's address stands below its row, because its state takes that place.
+pub fn shows_address_below(status: &TargetStatus<'_>) -> bool {
+    matches!(class(status), StateClass::Down | StateClass::Slow)
+        && status.address.kind.uses_network()
 }
 
 /// Formats a link that silences a down target, or that lifts an existing silence. Returns `None` if
@@ -480,7 +379,6 @@ fn silence_link(status: &TargetStatus<'_>) -> Option<Html> {
 mod tests {
     use super::*;
     use crate::base::units::parse_utc;
-    use crate::model::stats::charts::Probes;
 
     #[test]
     fn times_are_as_short_as_possible() {
@@ -516,32 +414,10 @@ mod tests {
     }
 
     #[test]
-    fn a_strip_is_small_and_shows_every_kind_of_bar() {
-        let mark = |known_ms, down_ms, excluded_ms, lost| {
-            let uptime = Uptime { known_ms, down_ms, excluded_ms, outages: Vec::new() };
-            Bar { uptime, probes: Probes { probes: 100, lost } }
-        };
-        let good = vec![mark(100, 0, 0, 0); 90];
-        assert_eq!(
-            history_strip(&good, 0, Series::Hours, false).into_string(),
-            "<svg role=\"img\" aria-label=\"no hours with failures\"><path class=\"u\" d=\"M0 10h360\"/></svg>"
-        );
-        // Not known, though probes failed; lost ones without an outage; in maintenance; a short outage.
-        let mixed = [
-            mark(0, 0, 0, 100),
-            mark(100, 0, 0, 1),
-            mark(100, 0, 0, 0),
-            mark(0, 0, 9, 9),
-            mark(100, 10, 0, 10),
-        ];
-        assert_eq!(
-            history_strip(&mixed, 0, Series::Days, true).into_string(),
-            "<svg role=\"img\" aria-label=\"2 days with failures\"><path class=\"d\" d=\"M16 10h4\"/>\
-             <path class=\"m\" d=\"M12 10h4\"/><path class=\"p\" d=\"M4 10h4\"/>\
-             <path class=\"u\" d=\"M8 10h4\"/><path class=\"x\" d=\"M0 10h4\"/></svg>"
-        );
-        let [all, most, none] = [(100, 0), (100_000, 1), (0, 0)]
-            .map(|(known, down)| format_uptime(&mark(known, down, 0, 0).uptime).into_string());
-        assert_eq!([&*all, &*most, &*none], ["<i>100%</i>", "99.99%", ""]);
+    fn an_uptime_is_cut_and_never_rounded_up() {
+        let shown = [(100, 0), (100_000, 1), (0, 0)].map(|(known_ms, down_ms)| {
+            format_uptime(&Uptime { known_ms, down_ms, ..Uptime::default() }).into_string()
+        });
+        assert_eq!(shown, ["<i>100%</i>", "99.99%", ""]);
     }
 }

@@ -10,6 +10,7 @@
 mod api;
 mod chart_axes;
 mod components;
+mod events;
 mod latency_chart;
 mod line_chart;
 mod metrics;
@@ -21,6 +22,7 @@ mod report;
 mod site_page;
 mod sites;
 mod status_page;
+mod strip;
 mod target_page;
 mod view;
 

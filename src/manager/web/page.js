@@ -51,7 +51,7 @@ if(field){
   });
 }
 // Show a bar's period and state on hover.
-const looks={u:'all answered',p:'some failed',d:'down',m:'down in maintenance',x:'not measured',e:'before the start'};
+const looks={u:'no failures',p:'some failures',d:'down',m:'down in maintenance',x:'no results',e:'before the start'};
 addEventListener('pointermove',e=>{
   const path=e.target.closest('.g path');
   if(!path)return;

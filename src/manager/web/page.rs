@@ -102,13 +102,25 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
             &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
         }
         Grant::Group(_) => &[("report", "monthly report")],
-        Grant::Public if has_login => &[("login", "log in")],
         Grant::Public => &[],
     };
     let mut links = Html::default();
     for (path, text) in footer_links {
         links += html!(" · <a href=\"{}{}\">{}</a>", root, path, text);
     }
+
+    let public_notice = match view.grant {
+        Grant::Public if has_login => {
+            html!(
+                "<p>This is the public view. <a href=\"{}login\">Log in</a> to see addresses, locations and reasons.</p>",
+                root
+            )
+        }
+        Grant::Public => html!(
+            "<p>This is the public view, without addresses, locations and reasons. To log in and see them, start the manager with <code>--http-token-file</code>.</p>"
+        ),
+        Grant::Everything | Grant::Group(_) => Html::default(),
+    };
 
     let now = view.zone.local(view.now);
     let text = html!(
@@ -131,6 +143,7 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
         offset_s = now.offset_s(),
         zone_label = now.zone_label(),
         zone = view.zone.name(),
+        public_notice = public_notice,
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
         links = links,
@@ -165,7 +178,12 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
                 Some(name) => format!("No target is named {name}"),
                 None => "There is nothing here".to_string(),
             };
-            (heading, html!("<a href=\"{}\">All targets</a>", root))
+            let mut links = html!("<a href=\"{}\">All targets</a>", root);
+            // An alert may link to a page that the public view lacks.
+            if web.access.has_login() && request.header("authorization").is_none() {
+                links += html!(" · <a href=\"{}login\">Log in</a> to see more", root);
+            }
+            (heading, links)
         }
         _ => return reply,
     };

@@ -21,6 +21,7 @@ use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, addres
 use crate::manager::history::sites::SiteReport;
 use crate::model::maintenance::Span;
 use crate::model::stats::charts::Series;
+use crate::model::wording::SiteProblem;
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// The number of days that the page covers.
@@ -81,10 +82,12 @@ fn last_days(view: &View, agent: &AgentStatus, days: u32) -> Result<SiteReport> 
 fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
     let name = &agent.name;
     let heading = match agent.line.state {
-        LineState::Unknown if !agent.is_connected() => html!("{} is disconnected", name),
+        LineState::Unknown if !agent.is_connected() => {
+            Html::text(SiteProblem::Away.sentence(name.as_str()))
+        }
         LineState::Unknown => html!("The line of {} is not being measured", name),
         LineState::Up if agent.line.is_backup == Some(true) => {
-            html!("{} is on its backup line", name)
+            Html::text(SiteProblem::OnBackup.sentence(name.as_str()))
         }
         state => html!("The line of {} is {}", name, state),
     };
@@ -169,7 +172,7 @@ fn incident_list(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> 
         );
     }
     let mut list =
-        list_or_message("inc w z", items, &format!("None in {}.", format_window(DAYS.into(), age)));
+        list_or_message("inc w", items, &format!("None in {}.", format_window(DAYS.into(), age)));
     if incidents.len() > INCIDENTS_MAX {
         list += html!(
             "<p>and {} more in the <a href=\"../report?month=this\">report</a></p>",

@@ -6,26 +6,24 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::components::{
-    BARS, TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
-    format_ms, format_uptime, format_window, list_item, list_or_message, time_element,
+    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
+    format_ms, format_uptime, format_window, list_or_message, shows_address_below, site_link,
+    target_link,
 };
 use super::page::Page;
 use super::query::Query;
-use super::{ListedTarget, View, sites};
+use super::{ListedTarget, View, events, sites};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::{format_list, truncate};
 use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{
-    AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, State, TargetStatus,
-};
+use crate::manager::board::{AgentStatus, OverallStatus, State, TargetStatus};
 use crate::manager::display::locations::{
     self, Cell, LocationMatrix, MatrixRow, StateClass, class,
 };
 use crate::manager::history::sites::SiteReport;
-use crate::model::alert::{Change, Condition, EventKind, Subject};
-
 use crate::model::stats::charts::Series;
+use crate::model::wording::{SiteProblem, Status};
 use crate::model::{Name, Wall};
 
 /// The default number of targets per page. The page size is increased if more targets than this
@@ -34,13 +32,17 @@ const ROWS_MAX: usize = 200;
 /// Upper limit on the number of targets per page. If more than `ROWS_MAX` targets need attention,
 /// the page size grows up to this limit so that they fit on the first page.
 const ENLARGED_ROWS_MAX: usize = 1_000;
-/// Groups are never collapsed in a fleet with at most this many targets.
-const EXPANDED_MAX: usize = 12;
+/// Nothing is collapsed in a fleet with at most this many targets that aren't muted.
+const EXPANDED_MAX: usize = 30;
+/// A group of more than this many targets is collapsed if they all have the same failure.
+const FAILED_GROUP_EXPANDED_MAX: usize = 12;
+/// Maximum number of sites whose problems the banner describes.
+const SITE_PROBLEMS_MAX: usize = 4;
 /// Maximum number of targets in the status page's table of current problems.
 const PROBLEMS_MAX: usize = 8;
 /// Number of rows of the problem table that fit on a phone's screen.
 const PHONE_PROBLEMS_MAX: usize = 4;
-/// Maximum number of targets that are listed by name above the table of current problems.
+/// Maximum number of targets that are listed by name instead of the table of current problems.
 const PROBLEM_NAMES_MAX: usize = 100;
 /// Maximum number of columns for agent locations in the table of current problems.
 const LOCATIONS_MAX: usize = 4;
@@ -48,7 +50,6 @@ const LOCATIONS_MAX: usize = 4;
 const DOWN_NAMES_MAX: usize = 3;
 /// Maximum number of names in a group heading's list of the targets that are not down.
 const OTHER_NAMES_MAX: usize = 12;
-const EVENTS_MAX: usize = 6;
 const AGENTS_MAX: usize = 40;
 pub const HOUR: Duration = Duration::from_secs(3600);
 /// A hint on how to set up alerts, shown if the fleet has none.
@@ -67,9 +68,15 @@ pub fn render(view: &View, query: &Query) -> Page {
     let table = Table { has_silences, ..Table::new(view, query.by, &total) };
     let mut page = Page::default();
 
-    let problems =
-        if query.has_filter() { Html::default() } else { current_problems(&table, &total) };
-    add_verdict(&mut page, view, query, rejection_notice(view) + problems);
+    let site_headline = site_headline(view);
+    let mut details = rejection_notice(view);
+    if !query.has_filter() {
+        let sites = site_problems(view, site_headline.as_ref());
+        let problems = target_problems(view);
+        let is_calm = sites.is_empty() && problems.is_empty();
+        details += if is_calm { summary(&table, &total) } else { problems + sites };
+    }
+    add_verdict(&mut page, view, query, site_headline, details);
 
     if !view.targets.is_empty() {
         add_targets(&mut page, &table, query);
@@ -93,7 +100,7 @@ pub fn render(view: &View, query: &Query) -> Page {
     } else {
         "No outage has ended yet."
     };
-    let events = list_or_message("inc", recent_events(view, &sites), if_empty);
+    let events = list_or_message("inc", events::recent(view, &sites), if_empty);
     let children = [("h2", html!("Recent events")), ("section", events)];
     page.add_live_element("e", "q", "section", &children);
     page
@@ -135,42 +142,56 @@ fn class_label<'t>(
     if class != StateClass::Unreachable {
         return class.as_str();
     }
-    let mut label = "waiting for a first heartbeat";
+    let mut status = Status::Waiting;
     for target in targets {
-        if target.overall.state == State::Unreachable {
-            return class.as_str();
-        }
-        if !target.overall.is_waiting {
-            label = "without results";
+        match target.overall.status() {
+            Status::Unreachable => return Status::Unreachable.complement(),
+            Status::Waiting => {}
+            other => status = other,
         }
     }
-    label
+    status.complement()
 }
 
 fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTarget> {
     view.targets.iter().filter(move |target| target.class() == class)
 }
 
-/// Adds the status banner, with `details` below it. The banner shows either the number of targets
-/// in each state, worst first, or the reason why results are missing.
-fn add_verdict(page: &mut Page, view: &View, query: &Query, details: Html) {
+/// A problem of one or more sites that is the most important thing on the page.
+struct SiteHeadline<'v> {
+    text: String,
+    /// The site, if there is only one.
+    site: Option<&'v Name>,
+}
+
+/// Adds the status banner, with `details` below it. The banner shows the number of targets in each
+/// state, worst first, unless there is a `site_headline`.
+fn add_verdict(
+    page: &mut Page,
+    view: &View,
+    query: &Query,
+    site_headline: Option<SiteHeadline<'_>>,
+    details: Html,
+) {
     let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
     counts.retain(|(_, count)| *count > 0);
 
-    let cause = match counts.first() {
-        Some((StateClass::Unreachable, _)) => missing_results_cause(view),
-        _ => None,
-    };
-    let (colour, heading) = if let Some(cause) = cause {
-        (StateClass::Slow, filter_link(query, StateClass::Unreachable, "", cause))
+    let (colour, heading) = if let Some(SiteHeadline { text, site }) = site_headline {
+        let link = match site {
+            Some(site) => site_link(site, "", text),
+            None => filter_link(query, StateClass::Unreachable, "", text),
+        };
+        (StateClass::Slow, link)
     } else if counts.is_empty() {
         (StateClass::Unreachable, html!("No targets yet"))
     } else {
-        let (worst, count) = counts.remove(0);
+        // Muted targets are the headline only if there are no others.
+        let index = counts.iter().position(|(class, _)| *class != StateClass::Muted);
+        let (worst, count) = counts.remove(index.unwrap_or_default());
         let (colour, text) = headline(view, worst, count);
-        // Make the heading a link that filters by the worst state. Omit the link if all targets are
-        // in that state, because the filter would have no effect.
-        (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", text) })
+        // Make the heading a link that filters by the problem, unless all targets have it.
+        let is_link = worst != StateClass::Up && !counts.is_empty();
+        (colour, if is_link { filter_link(query, worst, "", text) } else { text })
     };
 
     let mut links = Html::default();
@@ -187,7 +208,7 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
     let is_partial = targets_in(view, worst).any(|target| target.overall.is_partly_down);
     let (colour, state) = match worst {
         StateClass::Up if is_partial => (StateClass::Slow, "up, but not from every location"),
-        StateClass::Muted => (StateClass::Up, "muted, nothing is down"),
+        StateClass::Muted => (StateClass::Muted, "muted"),
         StateClass::Slow
             if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
         {
@@ -200,7 +221,10 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
     let verb = if count == 1 { "is" } else { "are" };
     let text = match view.targets.len() {
         1 => html!("The target {} {}", verb, state),
-        total if worst == StateClass::Up => html!("All {} targets {} {}", total, verb, state),
+        total if count == total && worst >= StateClass::Muted => {
+            html!("All {} targets {} {}", total, verb, state)
+        }
+        _ if worst == StateClass::Up => html!("{} {} {}", pluralize(count, "target"), verb, state),
         total => html!("{} <i>of {} targets</i> {} {}", count, total, verb, state),
     };
     (colour, text)
@@ -218,17 +242,62 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToH
     )
 }
 
-/// If an agent's problem explains why results are missing, returns a description such as
-/// `AGENT has lost its network`.
-fn missing_results_cause(view: &View) -> Option<String> {
+/// Returns the problem of a site that explains why results are missing, such as `AGENT has lost its
+/// network`, or that of a line while no target has one.
+fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
     let operator = view.operator.as_ref()?;
-    let affected: Vec<_> =
-        targets_in(view, StateClass::Unreachable).map(|target| operator.config(target)).collect();
-    let responsible = view
-        .agents
-        .iter()
-        .filter(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
-    locations::describe_unavailable_agents(responsible)
+    match view.targets.iter().map(ListedTarget::class).min()? {
+        StateClass::Down | StateClass::Slow => None,
+        StateClass::Unreachable => {
+            let affected: Vec<_> = targets_in(view, StateClass::Unreachable)
+                .map(|target| operator.config(target))
+                .collect();
+            let mut lost: Vec<&AgentStatus> =
+                view.agents.iter().filter(|agent| agent.is_lost).collect();
+            lost.retain(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
+            let site = if let [only] = lost[..] { Some(&only.name) } else { None };
+            Some(SiteHeadline {
+                text: locations::describe_unavailable_agents(lost.into_iter())?,
+                site,
+            })
+        }
+        StateClass::Muted | StateClass::Up => {
+            let connected = view.agents.iter().filter(|agent| !agent.is_lost && !agent.is_muted);
+            let (problem, site) =
+                connected.filter_map(|agent| Some((agent.site_problem()?.0, &agent.name))).min()?;
+            Some(SiteHeadline { text: problem.sentence(site.as_str()), site: Some(site) })
+        }
+    }
+}
+
+/// Formats a line for each site that has a problem, worst first. The site in the `headline` is not
+/// named again.
+fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
+    let mut sites: Vec<_> =
+        view.agents.iter().filter_map(|agent| Some((agent.site_problem()?, agent))).collect();
+    let is_headline = |agent: &AgentStatus| headline.is_some_and(|h| h.site == Some(&agent.name));
+    sites.sort_by_key(|((problem, _), agent)| (!is_headline(agent), *problem));
+
+    let mut out = Html::default();
+    for &((problem, since), agent) in sites.iter().take(SITE_PROBLEMS_MAX) {
+        let mut facts = Vec::new();
+        facts.extend(
+            since.map(|since| format!("for {}", format_elapsed_coarse(view.now.since(since)))),
+        );
+        facts.extend(agent.describe_loss().filter(|_| problem == SiteProblem::Degraded));
+        let facts = facts.join(", with ");
+        if !is_headline(agent) {
+            let class = if agent.is_lost { StateClass::Unreachable } else { StateClass::Slow };
+            let link = site_link(&agent.name, "", problem.sentence(agent.name.as_str()));
+            out += html!("<p class=\"i {}\">{} {}</p>", class, link, facts);
+        } else if !facts.is_empty() {
+            out += html!("<p class=\"b\">{}</p>", facts);
+        }
+    }
+    if sites.len() > SITE_PROBLEMS_MAX {
+        out += html!("<p>and {}</p>", pluralize(sites.len() - SITE_PROBLEMS_MAX, "more site"));
+    }
+    out
 }
 
 /// Formats the number of locations that are probing, such as ` from 2 of 3 locations`. Empty if
@@ -250,56 +319,48 @@ fn from_locations(view: &View) -> String {
     }
 }
 
-/// Formats the table of targets that currently have problems, worst and newest first. If there are
-/// none, formats a summary instead.
-fn current_problems(table: &Table<'_>, total: &UptimeSummary) -> Html {
+/// Formats the line below the headline while nothing has a problem.
+fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
     let view = table.view;
-    let agents = &view.agents;
-    let lost_agents = locations::describe_unavailable_agents(agents.iter())
-        .map(|description| html!("Seen{}: {}.", from_locations(view), description));
+    let text = if view.targets.is_empty() {
+        html!("Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>")
+    } else if table.has_short_history() {
+        html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
+    } else {
+        html!("{} uptime in {}", format_uptime(&total.month), format_window(30, table.age))
+    };
+    element("p", &text)
+}
 
-    let mut problems: Vec<&ListedTarget> =
-        view.targets.iter().filter(|target| target.overall.needs_attention()).collect();
+/// Formats the targets that have problems of their own, worst and newest first: as a table, or by
+/// name if there are many.
+fn target_problems(view: &View) -> Html {
+    let mut problems: Vec<&ListedTarget> = view.targets.iter().collect();
+    problems.retain(|target| target.overall.needs_attention() && !has_lost_agents(view, target));
+    problems.sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
     if problems.is_empty() {
-        let summary = if view.targets.is_empty() {
-            html!("Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>")
-        } else if let Some(lost_agents) = lost_agents {
-            lost_agents
-        } else if table.has_short_history() {
-            html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
-        } else {
-            html!("{} in {}", format_uptime(&total.month), format_window(30, table.age))
-        };
-        return element("p", &summary);
+        return Html::default();
+    }
+    if problems.len() > PROBLEMS_MAX {
+        return problem_names(view, &problems);
     }
 
-    problems.sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
-    let mut out = problem_names(view, &problems);
-    let omitted = problems.len().saturating_sub(PROBLEMS_MAX);
-    problems.truncate(PROBLEMS_MAX);
     let rows = view.rows(&problems);
     let statuses: Vec<_> =
         rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
-
-    out += matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
-    if omitted > 0 {
-        out += html!("<p>and {} more</p>", omitted);
-    }
-    if let Some(lost_agents) = lost_agents {
-        out += element("p", lost_agents);
-    }
-    out
+    matrix_table(view, &LocationMatrix::new(&statuses, &view.agents).narrowed(LOCATIONS_MAX))
 }
 
-/// Returns a paragraph that names the targets with problems, so that the names are visible without
-/// scrolling.
-///
-/// The paragraph supplements the table of problems. On a phone, it is shown if the table doesn't
-/// fit on the screen. On larger screens, it is shown only if the table is truncated.
+/// Returns whether a target has no results because all of its agents are away or without a network.
+fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
+    let Some(operator) = &view.operator else { return false };
+    let mut agents =
+        view.agents.iter().filter(|agent| operator.config(target).probed_by(&agent.name));
+    matches!(target.overall.state, State::Stale | State::Unknown)
+        && agents.all(|agent| agent.is_lost)
+}
+
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
-    if problems.len() <= PHONE_PROBLEMS_MAX {
-        return Html::default();
-    }
     let mut links = Vec::new();
     for target in problems.iter().take(PROBLEM_NAMES_MAX) {
         let name = view.display_name(target);
@@ -313,8 +374,7 @@ fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
     if problems.len() > PROBLEM_NAMES_MAX {
         links.push(html!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
     }
-    let class = if problems.len() > PROBLEMS_MAX { "names" } else { "names phone" };
-    html!("<p class=\"{}\">{}</p>", class, Html::join(links, " "))
+    html!("<p class=\"names\">{}</p>", Html::join(links, " "))
 }
 
 /// Formats a table with a row per target and a column per visible location.
@@ -329,7 +389,9 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
         head += html!("<td></td><td></td></tr></thead>");
     }
     let rows: Html = matrix.rows.iter().map(|row| matrix_row(view, row)).collect();
-    html!("<table class=\"s\">{}<tbody>{}</tbody></table>", head, rows)
+    // A phone shows only the names in a long table.
+    let class = if matrix.rows.len() > PHONE_PROBLEMS_MAX { "s long" } else { "s" };
+    html!("<table class=\"{}\">{}<tbody>{}</tbody></table>", class, head, rows)
 }
 
 fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
@@ -357,10 +419,6 @@ fn matrix_cell(cell: Option<&Cell>) -> Html {
         None => cell.text.clone(),
     };
     html!("<td class=\"{}\">{}</td>", cell.class, text)
-}
-
-fn target_link(target: &Name) -> Html {
-    html!("<a class=\"i\" href=\"target/{}\">{}</a>", target, target)
 }
 
 /// Adds the targets that match the query and belong on the requested page. The search filter goes
@@ -399,7 +457,7 @@ fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> Html {
         query.search
     );
     let [hours, days] = [Series::Hours, Series::Days]
-        .map(|unit| query.link(1, unit, html!("<i>{} </i>{}s", BARS, unit)));
+        .map(|unit| query.link(1, unit, html!("<i>{} </i>{}s", unit.size().1, unit)));
     let headings = table.column_headings(form, html!("{} · {}", hours, days));
 
     let description = describe_filter(query, match_count, table.view.targets.len());
@@ -425,24 +483,28 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
 
 /// Adds the targets to the page, group by group.
 ///
-/// In a large fleet, a group is collapsed if all of its targets are healthy. A large group is also
-/// collapsed if its targets are all down or all unreachable. A group with both healthy and
-/// unhealthy targets stays open, and only its healthy targets are collapsed.
+/// Only a long list is collapsed. A group is then collapsed if it has no problem, or if it is large
+/// and its targets are all down or all unreachable. Any other group stays open, and only its healthy
+/// targets are collapsed. A muted target is not a problem. Targets without a group have no heading.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
-    let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
-    let has_groups = rows.iter().any(|row| table.view.group(row.target).is_some());
+    let view = table.view;
+    let unmuted_count = view.targets.len() - targets_in(view, StateClass::Muted).count();
+    let may_collapse = !query.has_filter() && unmuted_count > EXPANDED_MAX;
 
     page.html += html!("<div class=\"card\">");
     for members in rows.chunk_by(|a, b| a.target.group_rank() == b.target.group_rank()) {
-        let (unhealthy, healthy): (Vec<_>, Vec<_>) =
+        let (unusual, healthy): (Vec<_>, Vec<_>) =
             members.iter().partition(|row| needs_attention(&row.status));
-        if has_groups {
-            let group = table.view.group(members[0].target);
-            open_group(page, table, query, group, may_collapse && unhealthy.is_empty());
+        let has_problem = unusual.iter().any(|row| row.status.muted.is_none());
+        let group = view.group(members[0].target);
+        if let Some(group) = group {
+            let is_collapsed = may_collapse && (!has_problem || is_mass_failure(members));
+            page.html += if is_collapsed { html!("<details>") } else { html!("<details open>") };
+            add_group_heading(page, table, query, group);
         }
 
-        if may_collapse && !unhealthy.is_empty() && healthy.len() > 1 {
-            add_table(page, table, unhealthy);
+        if may_collapse && has_problem && healthy.len() > 1 {
+            add_table(page, table, unusual);
             let count = element("small", format!("{} up", healthy.len()));
             page.html += html!("<details class=\"r\"><summary><span>{}</span></summary>", count);
             add_table(page, table, healthy);
@@ -451,7 +513,7 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
             add_table(page, table, members);
         }
 
-        if has_groups {
+        if group.is_some() {
             page.html += html!("</details>\n");
         }
     }
@@ -471,7 +533,7 @@ fn add_table<'r>(
         let mut address = table.view.address(target);
         // The line below a target with a problem has its address already. Keep the address among
         // the keywords, so that the page's filter still finds it.
-        if let Some(address) = address.take_if(|_| class(status) <= StateClass::Slow) {
+        if let Some(address) = address.take_if(|_| shows_address_below(status)) {
             keywords += &format!(" {address}");
         }
         let address = address.unwrap_or_default();
@@ -482,7 +544,8 @@ fn add_table<'r>(
             name,
             address
         );
-        table.add_row(page, &format!("t-{name}"), heading, status, None);
+        let cells = [heading, table.detail_line(status)];
+        table.add_row(page, &format!("t-{name}"), cells, status, None);
     }
     page.html += html!("</table>");
 }
@@ -499,21 +562,17 @@ fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
     if class == last.class() && class <= StateClass::Unreachable { Some(class) } else { None }
 }
 
-/// Opens a group's `<details>` element and adds its heading, which covers all of the group's
-/// targets, even those on other pages. The caller must close the element.
-fn open_group(
-    page: &mut Page,
-    table: &Table<'_>,
-    query: &Query,
-    group: Option<&Name>,
-    collapse: bool,
-) {
+fn is_mass_failure(rows: &[TargetRow<'_>]) -> bool {
+    let members: Vec<&ListedTarget> = rows.iter().map(|row| row.target).collect();
+    members.len() > FAILED_GROUP_EXPANDED_MAX && common_failure(&members).is_some()
+}
+
+/// Adds a group's heading, which covers all of the group's targets, even those on other pages.
+fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: &Name) {
     let view = table.view;
-    let members = sort_by_group(view.targets.iter().filter(|target| view.group(target) == group));
+    let members =
+        sort_by_group(view.targets.iter().filter(|target| view.group(target) == Some(group)));
     let failure = common_failure(&members);
-    let is_mass_failure = !query.has_filter() && members.len() > EXPANDED_MAX && failure.is_some();
-    page.html +=
-        if collapse || is_mass_failure { html!("<details>") } else { html!("<details open>") };
 
     let mut down_names = Vec::new();
     let mut other_names = Vec::new();
@@ -531,7 +590,7 @@ fn open_group(
     } else {
         describe_group(&members, &down_names)
     };
-    let name = group.map_or("no group", Name::as_str);
+    let name = group.as_str();
     let others = format_list(&other_names, OTHER_NAMES_MAX);
     let heading = html!("<h3>{}</h3>{}<small>{}</small>", name, state, others);
 
@@ -564,7 +623,12 @@ fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateCla
 fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> Html {
     let total = members.len();
     let up = members.iter().filter(|target| target.class() == StateClass::Up).count();
-    let count = if up == total { format!("{total} up") } else { format!("{up} of {total} up") };
+    let muted = members.iter().filter(|target| target.class() == StateClass::Muted).count();
+    let count = match (up + muted == total, muted) {
+        (true, 0) => format!("{total} up"),
+        (true, _) => format!("{up} up, {muted} muted"),
+        (false, _) => format!("{up} of {total} up"),
+    };
     let count = element("small", &count);
     if down_names.is_empty() {
         return count;
@@ -614,6 +678,9 @@ fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> Html {
         class = if agent.is_connected() { StateClass::Slow } else { StateClass::Unreachable };
         notes.push(Html::text(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX)));
     }
+    if class == StateClass::Up && agent.site_problem().is_some() {
+        class = StateClass::Slow;
+    }
     notes.extend(sites::statistics(agent, sites));
     let link = html!("<a href=\"site/{}\">{}</a>", agent.name, agent.name);
     if notes.is_empty() {
@@ -646,82 +713,4 @@ pub fn failing_receivers(receivers: &[Receiver]) -> Html {
         }
     }
     out
-}
-
-/// An entry in the status page's list of recent recoveries. Repeated recoveries of the same target
-/// or agent are merged into one entry.
-struct Recovery<'v> {
-    subject: &'v Subject,
-    /// The time of the latest recovery, which `description` refers to.
-    at: Wall,
-    description: String,
-    count: usize,
-}
-
-/// Returns the recent recoveries, newest first. Recoveries of the same target or agent within an
-/// hour are merged into one entry.
-fn recoveries<'v>(view: &'v View, sites: &[SiteReport]) -> Vec<Recovery<'v>> {
-    let mut recoveries: Vec<Recovery<'_>> = Vec::new();
-    for &(at, ref change) in view.changes.iter().rev() {
-        let Some(description) = describe_recovery(change) else { continue };
-        if sites::is_listed(change, sites) {
-            continue;
-        }
-        let subject = &change.subject;
-        let later = recoveries
-            .iter_mut()
-            .find(|later| later.subject == subject && later.at.since(at) < HOUR);
-        match later {
-            Some(later) => later.count += 1,
-            None => recoveries.push(Recovery { subject, at, description, count: 1 }),
-        }
-    }
-    recoveries
-}
-
-/// Formats the latest recoveries as list items.
-fn recent_events(view: &View, sites: &[SiteReport]) -> Html {
-    recoveries(view, sites)
-        .into_iter()
-        .filter_map(|recovery| recovery_item(view, recovery))
-        .take(EVENTS_MAX)
-        .collect()
-}
-
-/// Formats the recovery of a target or an agent as a list item. Returns `None` if something else
-/// recovered, such as a certificate.
-fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<Html> {
-    let subject = match recovery.subject {
-        Subject::Target(target) => target_link(target),
-        Subject::Agent(agent) => element("a class=\"i\"", agent.as_str()),
-        _ => return None,
-    };
-    let mut text = recovery.description;
-    if recovery.count > 1 {
-        text += &format!(", {} times", recovery.count);
-    }
-    Some(list_item(StateClass::Up, subject, time_element(recovery.at, view.now, &view.zone), text))
-}
-
-/// Describes `change` if it is a recovery from a problem. Returns `None` otherwise.
-fn describe_recovery(change: &Change) -> Option<String> {
-    if change.is.condition != Condition::Fine {
-        return None;
-    }
-    let duration = change.lasted().unwrap_or_default();
-    match change.on {
-        EventKind::Up if duration.is_zero() => Some("up".to_string()),
-        EventKind::Up => Some(format!("up after {}", format_elapsed(duration))),
-        // Report an agent's recovery only if the problem lasted long enough. A brief disconnection
-        // is probably just a restart.
-        EventKind::Agent if duration >= MIN_DISCONNECTED_TIME => {
-            let event = match change.was.condition {
-                Condition::UplinkDown => "network restored",
-                Condition::Trouble => "recovered",
-                _ => "reconnected",
-            };
-            Some(format!("{event} after {}", format_elapsed(duration)))
-        }
-        _ => None,
-    }
 }

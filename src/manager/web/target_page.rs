@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::chart_axes::range_links;
 use super::components::{
-    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
-    format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, seen_by,
-    tile, time_element,
+    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, format_elapsed,
+    format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
+    notes_html, seen_by, tile, time_element,
 };
 use super::page::Page;
 use super::query::Query;
@@ -16,12 +16,13 @@ use crate::base::html::{Html, element, html};
 use crate::base::text::truncate;
 use crate::base::units::format_duration;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
-use crate::manager::display::locations::{StateClass, class, strip_connect_prefix};
+use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::window::Outage;
 
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
+use crate::model::wording::RunResult;
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -91,13 +92,7 @@ fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
 /// Adds the banner with the target's state, how long it has lasted, and the target's group and
 /// tags.
 fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &ListedTarget) {
-    let state = match status.state {
-        State::Up if status.flapping => "flapping",
-        State::Stale => "not being probed",
-        State::Unknown if status.is_waiting => "waiting",
-        state => state.as_str(),
-    };
-    let heading = html!("{} is {}", status.name, state);
+    let heading = html!("{} is {}", status.name, status.status().complement());
 
     let mut labels = Vec::from_iter(view.address(target));
     labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));
@@ -106,7 +101,10 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     if let Some(since) = status.since {
         parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
-    parts.push(notes_html(view, status));
+    let mut notes = vec![notes_html(view, status)];
+    notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
+    notes.extend(status.muted.map(|cause| html!("no alerts ({})", cause.to_string())));
+    parts.push(Html::join(notes, " · "));
     let separator = if status.state == State::Up { " · " } else { ": " };
     let explanation = element("p", Html::join(parts, separator));
 
@@ -117,7 +115,7 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 /// latencies.
 ///
 /// An uptime tile is left empty if the history is so short that it would cover the same period as
-/// the previous tile. The latency tiles are left empty for a heartbeat.
+/// the previous tile. A heartbeat has its last and next run instead of latencies.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
     let mut previous_window = format_window(0, age);
     let [day, week, month] = [("Uptime ", 1), ("", 7), ("", 30)].map(|(prefix, days)| {
@@ -131,7 +129,8 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
     });
 
     if !status.address.kind.measures_latency() {
-        return [day, week, month, Html::default(), Html::default()];
+        let [last, next] = run_tiles(view, status);
+        return [day, week, month, last, next];
     }
     let mut loss = match status.loss.short_percent() {
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
@@ -145,6 +144,22 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
     let p50 = latency_tile("Recent p50", status.latest.p50_us, "");
     let p95 = latency_tile("Recent p95", status.latest.p95_us, &loss);
     [day, week, month, p50, p95]
+}
+
+/// Formats the tiles of a heartbeat's last and next run. Each is empty if its time is unknown.
+fn run_tiles(view: &View, status: &TargetStatus<'_>) -> [Html; 2] {
+    let Some(row) = status.rows.first() else { return Default::default() };
+    let time = |at| time_element(at, view.now, &view.zone);
+    let last = row.last_run.map(|run| tile("Last run", time(run.at), RunResult::of(run).word()));
+    let next = row.next_due.map(|due| {
+        let note = if due > view.now {
+            format!("in {}", format_elapsed_coarse(due.since(view.now)))
+        } else {
+            format!("{} ago", format_elapsed_coarse(view.now.since(due)))
+        };
+        tile("Next run due", time(due), &note)
+    });
+    [last.unwrap_or_default(), next.unwrap_or_default()]
 }
 
 /// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
@@ -188,13 +203,11 @@ fn add_agent_table(
     page.html += Html::literal(TABLE_HEAD);
     for (index, row) in status.rows.iter().enumerate() {
         let agent_status = status_from_agent(status, row);
-        table.add_row(
-            page,
-            &format!("a-{index}"),
-            Html::text(&row.agent),
-            &agent_status,
-            Some(row),
-        );
+        // With one agent, the banner has said it all.
+        let detail =
+            if status.rows.len() > 1 { notes_html(view, &agent_status) } else { Html::default() };
+        let cells = [Html::text(&row.agent), detail];
+        table.add_row(page, &format!("a-{index}"), cells, &agent_status, Some(row));
     }
     page.html += html!("</table></div>");
 }
@@ -206,6 +219,8 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
             state: row.state,
             since: row.since,
             flapping: row.flapping,
+            is_partly_down: false,
+            has_other_certificate: false,
             ..status.overall
         },
         last_us: row.us,
@@ -213,7 +228,8 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
         text: &row.text,
         latest: row.recent_stats(),
         loss: row.loss,
-        rows: Vec::new(),
+        certificate: None,
+        rows: vec![row],
         ..status.clone()
     }
 }
@@ -225,19 +241,24 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
     if outage.until.is_none() {
         notes.push("still down".to_string());
     }
-    if let Some(cause) = &outage.cause {
-        notes.push(truncate(&strip_connect_prefix(&cause.text), TEXT_LEN_MAX).to_string());
+    notes.extend(describe_cause(outage));
+    if status.rows.len() > 1 || outage.agents.iter().any(|agent| *agent != status.rows[0].agent) {
+        notes.extend(seen_by(&outage.agents, status.rows.len()));
     }
-    notes.extend(seen_by(&outage.agents, status.rows.len()));
 
     let start = element("a class=\"i\"", time_element(outage.from, view.now, &view.zone));
     let duration = format_elapsed(Duration::from_millis(outage.ms));
     list_item(StateClass::Down, start, element("time", duration), notes.join(", "))
 }
 
-/// Formats the target's certificate, probe settings and public name as a description list.
+/// Formats the target's check, certificate, probe settings and public name as a description list.
 fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Html {
     let mut out = Html::default();
+    if let Some(operator) = &view.operator {
+        for (label, value) in operator.config(target).describe_check() {
+            out += element("dt", label) + element("dd", value);
+        }
+    }
     if let Some(certificate) = status.certificate {
         let validity = describe(certificate, view.now, &view.zone);
         let issuer = truncate(&certificate.issuer, TEXT_LEN_MAX);

@@ -12,25 +12,28 @@ use super::components::UptimeSummary;
 use super::page::Page;
 use super::public_names::{DisplayNames, Position};
 use super::query::Query;
+use super::strip::Scale;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{AgentStatus, OverallStatus, RowStatus};
+use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::report::{self, Report, ReportRequest};
+use crate::manager::history::runs::{TOLERANCE, latest_runs};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends};
-use crate::manager::history::uptime::Uptime;
+use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
 use crate::manager::silences;
 use crate::model::alert::Change;
 use crate::model::config::{Fleet, FleetTarget, Selection};
-use crate::model::heartbeat::Timing;
+use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::maintenance::{GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
-use crate::model::{Id, Mono, Name, TargetAddress, Wall};
+use crate::model::wording::RunResult;
+use crate::model::{Id, Mono, Name, TargetAddress, Wall, millis};
 use crate::net::http::access::{self, Grant};
 use crate::net::http::reply::Reply;
 use crate::sys::threads::lock;
@@ -297,9 +300,59 @@ impl View {
         self.trends.lock_data().past.uptime_of(target, agent, days, self.now, &self.names.part)
     }
 
-    pub fn bars(&self, target: &Name, agent: Option<&Name>, unit: Series) -> Vec<Bar> {
+    pub fn bars(&self, target: &Name, agent: Option<&Name>, scale: Scale) -> Vec<Bar> {
         let target = self.fleet_name(target);
-        self.trends.lock_data().past.bars(target, agent, unit, self.now, &self.names.part)
+        let past = &self.trends.lock_data().past;
+        if let Scale::Series(series) = scale {
+            return past.bars(target, agent, series, self.now, &self.names.part);
+        }
+
+        let (bar_ms, count) = scale.size();
+        let begins = scale.begins(self.now);
+        let changes = past.changes(target, agent, begins, &self.names.part);
+        let mut bars = vec![Bar::default(); count];
+        if let Some(scoped) = past.scope.targets.get(target) {
+            for (index, bar) in (0..).zip(&mut bars) {
+                let from = Wall(begins.0 + index * bar_ms);
+                let span = Span { from, until: Wall(from.0 + bar_ms).min(self.now) };
+                bar.uptime = Uptime::new(span, &scoped.excluded, &changes);
+            }
+        }
+        bars
+    }
+
+    /// Returns the results of a heartbeat's latest runs, oldest first. Returns `None` for any other
+    /// target, and if the heartbeat's agent is too old to report its runs.
+    pub fn runs(&self, status: &TargetStatus<'_>) -> Option<Vec<RunResult>> {
+        if !status.address.kind.has_check_in_url() {
+            return None;
+        }
+        let config = self.config(self.find_by_display_name(status.name.as_str())?);
+        let timing = self.names.fleet.in_force(config).kind.timing()?;
+        let past = &self.trends.lock_data().past;
+        let mut check_ins = past.check_ins(&config.name, &self.names.part);
+        let window = Span { from: past.scope.window.from.min(self.now), until: self.now };
+        let mut uptime = past.uptime(&config.name, None, window, &self.names.part);
+
+        // The live state is ahead of the stored history.
+        if let Some(live) = status.rows.first()?.last_run {
+            let is_stored = |last: &JobRun| {
+                live.at <= last.at.after(TOLERANCE) && live.has_failed == last.has_failed
+            };
+            if !check_ins.last().is_some_and(is_stored) {
+                check_ins.push(live);
+            }
+        }
+        let has_open_outage = uptime.outages.last().is_some_and(|outage| outage.until.is_none());
+        if let (State::Down, Some(from), false) = (status.state, status.since, has_open_outage) {
+            uptime.outages.push(DownSpan { from, until: None, ms: millis(self.now.since(from)) });
+        }
+
+        let has_been_up = uptime.known_ms > uptime.down_ms || status.state == State::Up;
+        if check_ins.is_empty() && has_been_up {
+            return None;
+        }
+        Some(latest_runs(&check_ins, &uptime.outages, &timing))
     }
 
     pub fn probes(&self, target: &Name, unit: Series) -> Vec<Probes> {
@@ -348,11 +401,13 @@ impl View {
             return Err(history_unread());
         }
         let mut outages = trend_data.past.outages(window, &self.names.part, |name| {
-            let is_listed = match self.operator {
+            if selected.is_some_and(|selected| selected != name) {
+                return false;
+            }
+            match self.operator {
                 Some(_) => self.find_by_display_name(name.as_str()).is_some(),
                 None => self.names.public_names.contains_key(name),
-            };
-            is_listed && selected.is_none_or(|selected| selected == name)
+            }
         });
         if self.operator.is_none() {
             for outage in &mut outages {

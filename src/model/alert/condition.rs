@@ -1,6 +1,6 @@
 //! The conditions of targets, certificates, agents and managers that alerts report.
 
-use super::{EventKind, Subject};
+use super::{Change, EventKind, Subject};
 use crate::base::json::{Field, Value};
 use crate::base::keyword::words;
 use crate::model::Wall;
@@ -87,6 +87,30 @@ impl Condition {
             (_, Condition::Slow) => EventKind::Slow,
             _ => EventKind::Up,
         }
+    }
+}
+
+impl Change {
+    /// If this change ends a problem of a target or a site, returns the words that follow its name,
+    /// such as `was down`.
+    pub(crate) fn describe_ended_problem(&self) -> Option<&'static str> {
+        let has_ended = matches!(
+            (self.was.condition, self.is.condition),
+            (_, Condition::Fine) | (Condition::Down, Condition::Slow)
+        );
+        let words = match (&self.subject, self.was.condition) {
+            (_, Condition::Fine | Condition::Gone) => return None,
+            (Subject::Line(_), _) => "had a degraded line",
+            (Subject::Backup(_), _) => "was on its backup line",
+            (Subject::Target(_) | Subject::Agent(_), Condition::Down) => "was down",
+            (Subject::Target(_) | Subject::Agent(_), Condition::Flapping) => "was flapping",
+            (Subject::Target(_), Condition::Slow) => "was slow",
+            (Subject::Agent(_), Condition::Away) => "was away",
+            (Subject::Agent(_), Condition::UplinkDown) => "had no network",
+            (Subject::Agent(_), Condition::Trouble) => "did not work properly",
+            _ => return None,
+        };
+        has_ended.then_some(words)
     }
 }
 

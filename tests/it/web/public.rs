@@ -213,13 +213,13 @@ fn past_events_tell_everyone_no_addresses() {
     site.server.kill();
     page("3 <i>of 3 targets</i> are down");
     site.server_again();
-    page("up after ");
+    page("was down");
     get(http, "/").lacks("127.");
     // Nor of a target that is gone.
     let text = fs::read_to_string(site.path("fleet.json")).unwrap();
     let first = format!(r#""{}","#, site.ports[0]);
     fs::write(site.path("fleet.json"), text.replace(&first, "")).unwrap();
     page("2 <i>of 2 targets</i> are down");
-    get(http, "/").lacks("127.").lacks("up after ");
-    get_with(http, "/", &[BEARER]).has(&format!(">{}</a>", own[0])).has("up after ");
+    get(http, "/").lacks("127.").lacks("was down");
+    get_with(http, "/", &[BEARER]).has(&format!(">{}</a>", own[0])).has("was down");
 }

@@ -4,6 +4,7 @@ mod agree;
 mod canary;
 mod golden;
 mod many;
+mod scenes;
 mod sites;
 
 use std::path::Path;
@@ -116,12 +117,12 @@ fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
 
 #[test]
 fn an_open_group_lists_what_is_not_up_and_folds_the_rest() {
-    let (few, many) = (12, 13);
+    let (few, many) = (30, 31);
     for count in [few, many] {
         let failing: Vec<Option<u64>> = (0..count).map(|no| (no == 7).then_some(60)).collect();
         let page = page("/", 10, &failing);
         let (open, folded) = page
-            .split_once("<details class=\"r\"><summary><span><small>11 up</small>")
+            .split_once("<details class=\"r\"><summary><span><small>29 up</small>")
             .unwrap_or((&page, ""));
         // The first one has a mark: its certificate ends soon.
         let listed = if count == few { few } else { 2 };
@@ -151,18 +152,16 @@ fn what_comes_again_and_again_is_one_event() {
     let (_, events) = page.split_once("<h2>Recent events</h2>").expect("events");
     let items: Vec<&str> = events.split("<li class=\"").skip(1).collect();
     assert_eq!(items.len(), 1, "{events}");
-    assert!(items[0].contains("<span>up after 20 s, 2 times</span>"), "{events}");
+    assert!(items[0].contains("<span>was down for 20 s, 2 times</span>"), "{events}");
 }
 
 #[test]
-fn the_newest_outages_are_listed_and_the_others_counted() {
+fn many_outages_are_listed_by_name_instead_of_in_a_table() {
     // The other target is up since long before.
     let failing: Vec<Option<u64>> =
         (0..10).map(|no| Some(no * 100 + 5).filter(|s| *s > 5)).collect();
     let page = page("/", 10, &failing);
-    for text in ["t1</a></th>", "<td>1 min</td>", "t8</a></th>", "<p>and 1 more</p>"] {
-        assert!(page.contains(text), "{text}: {page}");
-    }
+    assert!(!page.contains("<table class=\"s"), "{page}");
     let names = page.split("<p class=\"names\">").nth(1).unwrap().split("</p>").next().unwrap();
     assert_eq!(names.matches("<a class=\"i down\"").count(), 9, "{names}");
 }
@@ -199,7 +198,6 @@ fn without_results_the_heading_has_the_cause() {
     ] {
         let page = page_of("", "/", 10, &failing, link(connected));
         assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");
-        assert_eq!(page.contains("Seen from 0 of 1 location: attic"), failing == all, "{page}");
         let counts = page.contains(">4 without results</a>");
         assert_eq!(counts, failing == all, "{heading}: {page}");
     }
@@ -214,9 +212,9 @@ fn events_say_what_is_back() {
         ..LinkState::default()
     };
     for (failing, before, text) in [
-        (Some(60), link(true, "", 300), "network restored after 53 s"),
-        (None, link(false, "", 300), "reconnected after 4 min"),
-        (None, link(true, "disk full", 300), "recovered after 50 s"),
+        (Some(60), link(true, "", 300), "had no network for 53 s"),
+        (None, link(false, "", 300), "was away for 4 min"),
+        (None, link(true, "disk full", 300), "did not work properly for 50 s"),
     ] {
         let page = page_of("", "/", 10, &[failing; 4], |board| {
             let attic = "attic".parse().unwrap();

@@ -1,0 +1,76 @@
+//! The status page's list of recent events: the problems that are over, each in one line.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use super::components::{
+    describe_cause, format_elapsed, list_item, site_link, target_link, time_element,
+};
+use super::{View, sites};
+use crate::base::html::Html;
+use crate::base::text::with_cause;
+use crate::manager::board::MIN_DISCONNECTED_TIME;
+use crate::manager::display::locations::StateClass;
+use crate::manager::history::sites::SiteReport;
+use crate::model::alert::{Change, Condition, Subject};
+
+const EVENTS_MAX: usize = 6;
+/// Repetitions of a problem within this time share one line.
+const MERGED_WITHIN: Duration = Duration::from_secs(3600);
+
+/// The end of a problem, and how often the same problem ended shortly before.
+struct Ended<'v> {
+    change: &'v Change,
+    words: &'static str,
+    count: usize,
+}
+
+/// Formats the latest problems that have ended as list items, newest first. Each stands at the
+/// time when it happened, however late its results were delivered.
+pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
+    let mut changes: Vec<&Change> = view.changes.iter().rev().map(|(_, change)| change).collect();
+    changes.sort_by_key(|change| Reverse(change.is.since));
+
+    let mut listed: Vec<Ended<'_>> = Vec::new();
+    for change in changes {
+        let Some(words) = change.describe_ended_problem() else { continue };
+        // A brief disconnection is probably just a restart.
+        let is_restart = change.subject.is_site() && change.counted() < MIN_DISCONNECTED_TIME;
+        if is_restart || sites::is_listed(change, sites) {
+            continue;
+        }
+        let later = listed.iter_mut().find(|later| {
+            (&later.change.subject, later.words) == (&change.subject, words)
+                && later.change.is.since.since(change.is.since) < MERGED_WITHIN
+        });
+        match later {
+            Some(later) => later.count += 1,
+            None => listed.push(Ended { change, words, count: 1 }),
+        }
+    }
+    listed.iter().take(EVENTS_MAX).map(|ended| item(view, ended)).collect()
+}
+
+fn item(view: &View, ended: &Ended<'_>) -> Html {
+    let Ended { change, words, count } = *ended;
+    let mut text = words.to_string();
+    if !change.counted().is_zero() {
+        text += &format!(" for {}", format_elapsed(change.counted()));
+    } else if change.uncounted_ms > 0 {
+        text += ", with no downtime counted";
+    }
+    if count > 1 {
+        text += &format!(", {count} times");
+    }
+
+    let name = change.subject.name();
+    let link =
+        if change.subject.is_site() { site_link(name, "i", name) } else { target_link(name) };
+    let is_outage =
+        matches!(change.subject, Subject::Target(_)) && change.was.condition == Condition::Down;
+    if is_outage && view.operator.is_some() {
+        let outages = view.outages(Some(name), change.previous_span()).unwrap_or_default();
+        text = with_cause(&text, &outages.first().and_then(describe_cause).unwrap_or_default());
+    }
+    list_item(StateClass::Up, link, time_element(change.began(), view.now, &view.zone), text)
+}

@@ -1,0 +1,246 @@
+//! Draws the strip of bars beside a target.
+//!
+//! A strip is a time axis that ends now, so time without results shows as such. Only a heartbeat is
+//! different: it has a bar for each run of its job, and a label that says so.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::base::html::{Html, html};
+use crate::base::units::pluralize;
+use crate::manager::board::{OverallStatus, State};
+use crate::manager::history::trends::Bar;
+use crate::model::stats::charts::Series;
+use crate::model::wording::RunResult;
+use crate::model::{Wall, millis};
+
+/// The width of a strip in pixels.
+const WIDTH: usize = 360;
+/// Number of bars, which are wider, while the history is short.
+const RECENT_BARS: usize = 30;
+/// The lengths of such a bar in seconds. Beyond the last one, the history fills half of the hourly
+/// bars.
+const RECENT_BAR_SECONDS: [u64; 7] = [10, 60, 240, 720, 1_440, 2_880, 5_400];
+/// The distance between the bars of runs, in pixels.
+const RUN_PITCH: usize = 10;
+/// How far the stored history may be behind the live state.
+const HISTORY_LAG: Duration = Duration::from_secs(30);
+
+/// The time that each bar of a strip covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scale {
+    /// The bars of a history that is too short for hourly ones.
+    Recent(Duration),
+    Series(Series),
+}
+
+impl Scale {
+    /// Returns the finest scale that shows all of a short history, and otherwise `series`.
+    pub fn new(age: Duration, series: Series) -> Scale {
+        let fitting =
+            RECENT_BAR_SECONDS.into_iter().find(|s| age.as_secs() < s * RECENT_BARS as u64);
+        fitting.map_or(Scale::Series(series), |s| Scale::Recent(Duration::from_secs(s)))
+    }
+
+    /// Returns the length of a bar in milliseconds, and the number of bars.
+    pub fn size(self) -> (u64, usize) {
+        match self {
+            Scale::Recent(length) => (millis(length), RECENT_BARS),
+            Scale::Series(series) => series.size(),
+        }
+    }
+
+    /// Returns the start of the oldest bar. The newest bar contains `now`.
+    pub fn begins(self, now: Wall) -> Wall {
+        let (bar_ms, count) = self.size();
+        Wall((now.0 / bar_ms + 1).saturating_sub(count as u64) * bar_ms)
+    }
+}
+
+/// The appearance of one bar. The variants are in the order in which they are drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum BarStyle {
+    /// The target was down for at least a tenth of the bar's period.
+    Down,
+    /// The bar's whole period is before the start of the recorded history.
+    Empty,
+    Maintenance,
+    /// Some probes failed during the bar's period.
+    Partial,
+    Up,
+    NoData,
+}
+
+impl BarStyle {
+    fn from_bar(Bar { uptime, probes }: &Bar) -> BarStyle {
+        match (uptime.known_ms, uptime.down_ms) {
+            (0, _) if uptime.excluded_ms > 0 => BarStyle::Maintenance,
+            (0, _) => BarStyle::NoData,
+            (known, down) if down > 0 && down * 10 >= known => BarStyle::Down,
+            (_, 0) if probes.lost == 0 => BarStyle::Up,
+            _ => BarStyle::Partial,
+        }
+    }
+
+    /// Returns the bar's CSS class. The page's script also uses it to choose a tooltip.
+    fn css_class(self) -> char {
+        match self {
+            BarStyle::Down => 'd',
+            BarStyle::Empty => 'e',
+            BarStyle::Maintenance => 'm',
+            BarStyle::Partial => 'p',
+            BarStyle::Up => 'u',
+            BarStyle::NoData => 'x',
+        }
+    }
+}
+
+/// Draws `bars`, of which those before `history_start` are empty. The strip of a single target ends
+/// with its `current` state.
+pub fn time_strip(
+    bars: &[Bar],
+    scale: Scale,
+    history_start: Wall,
+    current: Option<&OverallStatus>,
+    now: Wall,
+) -> Html {
+    let (bar_ms, count) = scale.size();
+    let mut styles: Vec<BarStyle> = bars.iter().map(BarStyle::from_bar).collect();
+    let empty_count = millis(history_start.since(scale.begins(now))) / bar_ms;
+    styles[..bars.len().min(empty_count as usize)].fill(BarStyle::Empty);
+    if let Some(current) = current {
+        apply_current_state(&mut styles, bar_ms, current, now);
+    }
+
+    let unit = match scale {
+        Scale::Recent(_) => "period",
+        Scale::Series(series) => series.as_str(),
+    };
+    let count_of =
+        |wanted: &[BarStyle]| styles.iter().filter(|style| wanted.contains(style)).count();
+    let mut label = match count_of(&[BarStyle::Partial, BarStyle::Down]) {
+        0 => format!("no {unit}s with failures"),
+        failed => format!("{} with failures", pluralize(failed, unit)),
+    };
+    if let missing @ 1.. = count_of(&[BarStyle::NoData]) {
+        label += &format!(", {missing} without results");
+    }
+    // The style sheet has the dash pattern of hourly and daily bars.
+    let dashes = if matches!(scale, Scale::Recent(_)) { " stroke-dasharray=\"11 1\"" } else { "" };
+    html!(
+        "<svg role=\"img\" aria-label=\"{}\">{}</svg>",
+        label,
+        paths(&styles, WIDTH / count, dashes)
+    )
+}
+
+/// Makes the newest bars agree with the live state, which the stored history lags behind.
+fn apply_current_state(styles: &mut [BarStyle], bar_ms: u64, current: &OverallStatus, now: Wall) {
+    let Some(last) = styles.last_mut() else { return };
+    let style = match current.state {
+        State::Up | State::Slow => BarStyle::Up,
+        State::Down if current.muted.is_none() => {
+            *last = BarStyle::Down;
+            BarStyle::Down
+        }
+        State::Down => return,
+        State::Stale | State::Unknown | State::Unreachable => {
+            if *last == BarStyle::Up {
+                *last = BarStyle::NoData;
+            }
+            return;
+        }
+    };
+    let from = current.since.unwrap_or(now).max(now.before(HISTORY_LAG));
+    let lagging = (now.0 / bar_ms).saturating_sub(from.0 / bar_ms) as usize + 1;
+    for bar in styles.iter_mut().rev().take(lagging) {
+        if matches!(bar, BarStyle::NoData | BarStyle::Empty) {
+            *bar = style;
+        }
+    }
+}
+
+/// Draws a bar for each run of a heartbeat's job, and a grey one if `is_unobserved` now.
+pub fn run_strip(runs: &[RunResult], is_unobserved: bool) -> Html {
+    if runs.is_empty() {
+        return Html::default();
+    }
+    let mut styles = Vec::new();
+    for run in runs {
+        styles.push(if *run == RunResult::Succeeded { BarStyle::Up } else { BarStyle::Down });
+    }
+    let failed = styles.iter().filter(|style| **style == BarStyle::Down).count();
+    styles.extend(is_unobserved.then_some(BarStyle::NoData));
+    let count = pluralize(runs.len(), "run");
+    html!(
+        "<svg role=\"img\" aria-label=\"{}, {} failed or missed\"><text x=\"{}\" y=\"14\">{}</text>{}</svg>",
+        count,
+        failed,
+        WIDTH - RUN_PITCH * (styles.len() + 1),
+        count,
+        paths(&styles, RUN_PITCH, " stroke-dasharray=\"7 3\"")
+    )
+}
+
+/// Draws bars `pitch` pixels apart that end at the right edge. Each style is one dashed path, with
+/// a dash for each bar.
+fn paths(styles: &[BarStyle], pitch: usize, dashes: &'static str) -> Html {
+    let mut paths = BTreeMap::<BarStyle, String>::new();
+    let mut x = WIDTH.saturating_sub(pitch * styles.len());
+    for run in styles.chunk_by(|a, b| a == b) {
+        let width = run.len() * pitch;
+        *paths.entry(run[0]).or_default() += &format!("M{x} 10h{width}");
+        x += width;
+    }
+    let mut content = Html::default();
+    for (style, data) in paths {
+        let dashes = Html::literal(dashes);
+        content += html!("<path class=\"{}\"{} d=\"{}\"/>", style.css_class(), dashes, data);
+    }
+    content
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::history::uptime::Uptime;
+    use crate::model::stats::charts::Probes;
+
+    #[test]
+    fn a_strip_is_small_and_shows_every_kind_of_bar() {
+        let bar = |known_ms, down_ms, excluded_ms, lost| {
+            let uptime = Uptime { known_ms, down_ms, excluded_ms, outages: Vec::new() };
+            Bar { uptime, probes: Probes { probes: 100, lost } }
+        };
+        let draw = |bars: &[Bar]| {
+            time_strip(bars, Scale::Series(Series::Days), Wall(0), None, Wall::LAST).into_string()
+        };
+        assert_eq!(
+            draw(&vec![bar(100, 0, 0, 0); 90]),
+            "<svg role=\"img\" aria-label=\"no days with failures\"><path class=\"u\" d=\"M0 10h360\"/></svg>"
+        );
+        // Not known, though probes failed; lost ones without an outage; in maintenance; a short outage.
+        let mixed = [
+            bar(0, 0, 0, 100),
+            bar(100, 0, 0, 1),
+            bar(100, 0, 0, 0),
+            bar(0, 0, 9, 9),
+            bar(100, 10, 0, 10),
+        ];
+        assert_eq!(
+            draw(&mixed),
+            "<svg role=\"img\" aria-label=\"2 days with failures, 1 without results\">\
+             <path class=\"d\" d=\"M356 10h4\"/><path class=\"m\" d=\"M352 10h4\"/>\
+             <path class=\"p\" d=\"M344 10h4\"/><path class=\"u\" d=\"M348 10h4\"/>\
+             <path class=\"x\" d=\"M340 10h4\"/></svg>"
+        );
+    }
+
+    #[test]
+    fn the_scale_grows_with_the_history() {
+        for (minutes, bar_s) in [(0, 10), (5, 60), (600, 1_440), (2_699, 5_400), (2_700, 3_600)] {
+            let scale = Scale::new(Duration::from_secs(minutes * 60), Series::Hours);
+            assert_eq!(scale.size().0, bar_s * 1_000, "{minutes}");
+        }
+    }
+}

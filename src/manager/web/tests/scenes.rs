@@ -1,0 +1,367 @@
+//! Tests what the pages say about a home and a company in everyday situations.
+//!
+//! With `TCPMON_PAGES=DIR`, the pages are also saved there, to be looked at in a browser.
+
+use std::fmt::Write;
+
+use super::super::simulated::ask;
+use super::*;
+use crate::manager::silences::Cause;
+use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, called, epoch, start};
+use crate::model::config::FleetTarget;
+use crate::model::heartbeat::JobRun;
+use crate::model::line::{LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
+use crate::model::{Failure, FailureKind, Id, PathState};
+
+const MINUTE: u64 = 60;
+const HOUR: u64 = 60 * MINUTE;
+const DAY: u64 = 24 * HOUR;
+/// The interval of all probes, in seconds.
+const STEP: u64 = 10 * MINUTE;
+const HOME: [&str; 11] = [
+    "router", "switch", "nas", "printer", "doorbell", "heating", "photos", "music", "vault", "tv",
+    "laptop",
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Situation {
+    Well,
+    Outage,
+    /// The first site has been disconnected for half of the time.
+    Away,
+    /// The first site was disconnected for hours, and has just delivered its results.
+    Late,
+    Degraded,
+    MissedBackup,
+    FailedBackup,
+    Muted,
+}
+
+/// Returns the fleet file of a home with 14 targets.
+fn home() -> String {
+    let mut targets = String::new();
+    for (no, name) in HOME.iter().enumerate() {
+        write!(
+            targets,
+            r#"{{"name":"{name}","address":"192.168.1.{}:80","agents":["pi"]}},"#,
+            no + 1
+        )
+        .unwrap();
+    }
+    format!(
+        r#"{{"defaults":{{"interval":"10m","down_after":1,"up_after":1}},"page":{{"title":"Home"}},
+        "agents":[{{"name":"pi","dials_in":true}}],"targets":[{targets}
+        {{"name":"pihole","address":"dns://192.168.1.2/example.org","agents":["pi"]}},
+        {{"name":"wiki","address":"wiki.example.org:443","agents":["pi"],
+          "script":{{"preset":"https","path":"/health?key=hunter2","json":{{"status":"ok"}}}}}},
+        {{"name":"backup","address":"heartbeat:1d","grace":"1h","agents":["pi"]}}]}}"#
+    )
+}
+
+/// Returns the fleet file of a company with 40 sites, and two targets that belong to none.
+fn company() -> String {
+    let (mut agents, mut groups, mut targets) = (Vec::new(), Vec::new(), String::new());
+    for no in 1..=40 {
+        agents.push(format!(r#"{{"name":"pi-{no:02}","dials_in":true}}"#));
+        groups.push(format!(r#"{{"name":"shop-{no:02}","agents":["pi-{no:02}"]}}"#));
+        for (host, name) in ["router", "till", "laptop"].iter().enumerate() {
+            let address = format!("10.{no}.0.{}:80", host + 1);
+            write!(
+                targets,
+                r#"{{"name":"{name}-{no:02}","address":"{address}","group":"shop-{no:02}"}},"#
+            )
+            .unwrap();
+        }
+    }
+    format!(
+        r#"{{"defaults":{{"interval":"10m","down_after":1,"up_after":1}},"page":{{"title":"Bakeries"}},
+        "agents":[{}],"groups":[{}],"targets":[{targets}
+        {{"name":"wiki","address":"wiki.example.org:443","script":"https","agents":["pi-01","pi-02"]}},
+        {{"name":"backup","address":"heartbeat:1d","grace":"1h","agents":["pi-02"]}}]}}"#,
+        agents.join(","),
+        groups.join(",")
+    )
+}
+
+/// Returns how long ago the backup last checked in, as of `left` seconds ago, and whether it failed.
+fn last_backup(situation: Situation, left: u64) -> (u64, bool) {
+    let newest = if situation == Situation::MissedBackup { DAY + 3 * HOUR } else { 3 * HOUR };
+    let age = newest + left.saturating_sub(newest).div_ceil(DAY) * DAY;
+    (age, situation == Situation::FailedBackup && age == newest)
+}
+
+fn failure(situation: Situation, target: &str, left: u64) -> Option<Failure> {
+    let (backup_age, has_backup_failed) = last_backup(situation, left);
+    let was_locked = (5 * HOUR..6 * HOUR).contains(&left);
+    let (why, text) = match target {
+        "wiki" if was_locked || (situation == Situation::Outage && left <= 2 * STEP) => {
+            (FailureKind::Mismatch, r#"json: status is "db-locked", expected "ok""#)
+        }
+        "laptop" | "laptop-01" if situation == Situation::Muted && left < 2 * HOUR => {
+            (FailureKind::Timeout, "timed out after 3s")
+        }
+        "backup" if has_backup_failed => (FailureKind::Mismatch, "the job reported exit code 2"),
+        "backup" if backup_age - left >= DAY + HOUR => {
+            (FailureKind::Timeout, "no heartbeat within the period of 1d and the grace of 1h")
+        }
+        _ => return None,
+    };
+    Some(Failure { why, text: text.to_string() })
+}
+
+/// Returns the records that an agent writes about `target`, `left` seconds ago.
+fn records(situation: Situation, target: &FleetTarget, left: u64) -> Vec<Body> {
+    let name = target.name.as_str();
+    let mut bodies = vec![result(name, ago(left * S), true)];
+    if let Body::Result(sample) = &mut bodies[0] {
+        sample.us = 300 * name.len() as u64 + left % 700;
+        sample.failure = failure(situation, name, left);
+        sample.network = sample.failure.is_some().then_some(true);
+    }
+    if name == "backup" {
+        let (age, has_failed) = last_backup(situation, left);
+        let run = JobRun { at: ago(age * S), has_failed };
+        bodies.push(Body::CheckIn {
+            boot: String::new(),
+            up_ms: 0,
+            target: target.name.clone(),
+            run,
+        });
+    }
+    bodies
+}
+
+fn line_quality(is_degraded: bool) -> LineQuality {
+    LineQuality {
+        ms: STEP * S,
+        sent: 200,
+        lost: if is_degraded { 24 } else { 0 },
+        latency: Some(LineLatency { p50_us: 14_000, ..LineLatency::default() }),
+        degraded: is_degraded.then(|| ago(40 * MINUTE * S)),
+        ..LineQuality::default()
+    }
+}
+
+/// A manager that has followed a fleet for some hours.
+struct Scene {
+    web: Arc<Web>,
+    label: String,
+    _data: tempfile::TempDir,
+}
+
+impl Scene {
+    fn new(fleet: fn() -> String, hours: u64, situation: Situation) -> Scene {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        time::set_wall_at_zero(ago(hours * HOUR * S).0 as i64 - (clock::mono().0 / 1_000) as i64);
+        files::replace(&data.join("fleet.json"), fleet().as_bytes()).unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+        core.load(&data.join("fleet.json")).unwrap();
+        core.board().is_loading_history = false;
+        let fleet = core.fleet();
+
+        let addresses = LineAddresses {
+            provider: "198.51.100.1".parse().ok(),
+            public: "203.0.113.7".parse().ok(),
+            ..LineAddresses::default()
+        };
+        let line = |evidence| Body::Line {
+            boot: String::new(),
+            up_ms: 0,
+            path: PathState::default(),
+            evidence,
+        };
+        let mut runs = Vec::new();
+        for (id, agent) in (1..).zip(&fleet.agents) {
+            called(data, Id(id), agent.name.as_str());
+            runs.push((
+                id,
+                &agent.name,
+                epoch(data, Id(id), 1, Epoch(id), ONE_SEGMENT),
+                Vec::new(),
+            ));
+        }
+        let laptops = ["laptop".parse().unwrap(), "laptop-01".parse().unwrap()];
+        for left in (0..=hours * HOUR).rev().step_by(STEP as usize) {
+            let now = ago(left * S);
+            for (id, agent, run, backlog) in &mut runs {
+                let is_first = left == hours * HOUR;
+                let is_degraded =
+                    situation == Situation::Degraded && *id == 1 && left < 40 * MINUTE;
+                let quality = line_quality(is_degraded);
+                let mut bodies = Vec::new();
+                if is_first {
+                    bodies.extend([start(), line(LineEvidence::Addresses(addresses))]);
+                }
+                for target in fleet.probed_by(agent) {
+                    bodies.extend(is_first.then(|| Body::Began {
+                        target: target.name.clone(),
+                        address: target.address.clone(),
+                        interval: Duration::from_secs(STEP),
+                        resumed: false,
+                    }));
+                    bodies.extend(records(situation, target, left));
+                }
+                bodies.push(line(LineEvidence::Quality(quality)));
+                backlog.extend(bodies.into_iter().map(|body| (now, body)));
+
+                let away = match situation {
+                    Situation::Away if *id == 1 => 0..hours * HOUR / 2,
+                    Situation::Late if *id == 1 => 2 * STEP..10 * HOUR,
+                    _ => 0..0,
+                };
+                let connected = !away.contains(&left);
+                let since = if left < away.start {
+                    away.start
+                } else if connected {
+                    hours * HOUR
+                } else {
+                    away.end
+                };
+                let status =
+                    LineStatus { quality: Some(quality), addresses, ..LineStatus::default() };
+                let link = LinkState {
+                    connected,
+                    since: ago(since * S),
+                    path: Some(PathState::default()),
+                    line: Some(status),
+                    ..LinkState::default()
+                };
+                core.board().set_link(agent, link, now);
+                if !connected {
+                    continue;
+                }
+                for (at, body) in backlog.drain(..) {
+                    let record = Record { seq: run.last() + 1, at, body };
+                    core.board().record(agent, Epoch(*id), &record, |at| at, now);
+                    run.take(record.seq, at, record.body);
+                }
+            }
+            let is_night = situation == Situation::Muted && left < 3 * HOUR;
+            core.board().settle(now, &Muted::always(is_night.then_some(Cause::Silence), &laptops));
+        }
+        for (_, _, run, _) in &mut runs {
+            run.store();
+        }
+        made::note(data);
+        time::set_mono(clock::mono().after(Duration::from_secs(hours * HOUR)));
+        let web = Arc::new(Web::new(&core, Trends::of(&core), Access::of_test().into()));
+        let label = format!("{}-{situation:?}", fleet.page.title.as_deref().unwrap_or_default());
+        Scene { web, label, _data: dir }
+    }
+
+    /// Returns the markup of a page's content.
+    fn page(&self, path: &str) -> String {
+        let page = ask(&self.web, path);
+        if let Some(dir) = std::env::var_os("TCPMON_PAGES") {
+            let name =
+                format!("{}{}.html", self.label, path.trim_end_matches('/').replace('/', "-"));
+            std::fs::write(Path::new(&dir).join(name), &page).unwrap();
+        }
+        part(&page, "<main>", "</main>").to_string()
+    }
+}
+
+fn part<'t>(text: &'t str, start: &str, end: &str) -> &'t str {
+    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("no {start} in {text}"));
+    rest.split_once(end).map_or(rest, |(inside, _)| inside)
+}
+
+#[track_caller]
+fn assert_has(page: &str, texts: &[&str]) {
+    for text in texts {
+        assert!(page.contains(text), "no {text} in {page}");
+    }
+}
+
+#[test]
+fn the_reason_for_last_night_and_the_check_are_shown() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 72, Situation::Well);
+    let (page, wiki) = (scene.page("/"), scene.page("/target/wiki"));
+    assert_has(part(&page, "Recent events", "</ul>"), &["was down for 1 h: json: status is"]);
+    assert_has(part(&wiki, "<h2>Outages", "</ul>"), &["db-locked"]);
+    assert_has(&wiki, &["GET https://wiki.example.org/health?key=***", "JSON status = "]);
+    assert!(!wiki.contains("hunter2") && !wiki.contains("seen from"), "{wiki}");
+}
+
+#[test]
+fn an_outage_that_was_delivered_late_is_an_event() {
+    let _time = time::start(1);
+    let page = Scene::new(home, 12, Situation::Late).page("/");
+    assert_has(part(&page, "Recent events", "</ul>"), &[">wiki</a>", "was down for 1 h"]);
+}
+
+#[test]
+fn a_single_location_is_not_named_beside_a_reason() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 72, Situation::Outage);
+    let page = scene.page("/");
+    assert_has(&page, &["1 <i>of 14 targets</i> is down", "<td class=\"why\">json: status is"]);
+    assert!(!page.contains("from pi") && !scene.page("/target/wiki").contains("from pi"), "{page}");
+}
+
+#[test]
+fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 20, Situation::Away);
+    let page = scene.page("/");
+    assert_eq!(page.matches("is away").count(), 1, "{page}");
+    let row = part(&page, "id=\"t-nas\"", "</tr>");
+    let (x, width) =
+        part(row, "class=\"x\"", "\"/>").rsplit_once('M').unwrap().1.split_once(" 10h").unwrap();
+    let [x, width] = [x, width].map(|number| number.parse::<u64>().unwrap());
+    // Each bar of 12 pixels covers 48 minutes.
+    assert_eq!((x + width, (11..=13).contains(&(width / 12))), (360, true), "{row}");
+    assert_has(&scene.page("/target/nas"), &["nas is without results", "pi is away"]);
+}
+
+#[test]
+fn a_degraded_line_is_the_headline_while_all_targets_are_up() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 72, Situation::Degraded);
+    assert_has(
+        &scene.page("/"),
+        &["class=\"v slow\"", "The line of pi is degraded", "packet loss"],
+    );
+    assert_has(&scene.page("/site/pi"), &["The line of pi is degraded"]);
+}
+
+#[test]
+fn a_heartbeat_has_a_bar_for_each_run() {
+    let _time = time::start(1);
+    for (situation, texts) in [
+        (Situation::MissedBackup, ["4 runs, 1 failed or missed", "succeeded", "was due"]),
+        (Situation::FailedBackup, ["4 runs, 1 failed or missed", " failed", "next due"]),
+    ] {
+        let scene = Scene::new(home, 72, situation);
+        assert_has(part(&scene.page("/"), "id=\"t-backup\"", "</tr>"), &texts);
+        assert_has(&scene.page("/target/backup"), &[texts[0], "Last run"]);
+    }
+}
+
+#[test]
+fn a_muted_target_folds_nothing() {
+    let _time = time::start(1);
+    let page = Scene::new(home, 72, Situation::Muted).page("/");
+    assert_has(&page, &["13 targets are up", "1 muted"]);
+    assert!(!page.contains("<details"), "{page}");
+}
+
+#[test]
+fn a_company_opens_only_the_groups_with_a_problem() {
+    let _time = time::start(1);
+    for (situation, headline, open_count) in [
+        (Situation::Well, "All 122 targets are up", 0),
+        (Situation::Outage, "1 <i>of 122 targets</i> is down", 0),
+        (Situation::Away, "pi-01 is away", 1),
+        (Situation::Degraded, "The line of pi-01 is degraded", 0),
+        (Situation::MissedBackup, "1 <i>of 122 targets</i> is down", 0),
+        (Situation::Muted, "121 targets are up", 0),
+    ] {
+        let page = Scene::new(company, 3, situation).page("/");
+        assert_has(part(&page, "<h2", "</h2>"), &[headline]);
+        assert_eq!(page.matches("<details open>").count(), open_count, "{situation:?}: {page}");
+        assert!(!page.contains("no group"), "{page}");
+    }
+}
