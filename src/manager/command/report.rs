@@ -2,18 +2,20 @@
 
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::Arc;
 
+use crate::base::error;
 use crate::base::json::{self, Field};
 use crate::base::time_zone::Zone;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::control_client::send_request;
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::history::report::{Format, Report, ReportRequest, build};
+use crate::manager::history::report::{Format, Report, ReportRequest, build, customer_selection};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{resolve_patterns, select_past};
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::model::config::{PATTERNS_MAX, Selection};
+use crate::model::config::{Fleet, PATTERNS_MAX, Selection};
 use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
 use crate::sys::cli::{Args, EarlyExit, Program};
@@ -51,10 +53,12 @@ The report covers every target, group and tag, or those that match a PATTERN
   OUTAGES   number of outages, according to the target's rules
   LONGEST   duration of the longest outage
   MTTR      mean duration of the outages that have ended
+GOAL says whether each target and group met its goal.
 TIME divides each target's time into up, down, excluded and unobserved.
 FAILED PROBES lists targets that had failures but no outage.
 SITE shows how long each agent's line, LAN, host or process was down.
---json adds the results of each agent.",
+--json adds the results of each agent.
+The HTML report of a group is for the customer, and has no private details.",
     free_max: PATTERNS_MAX,
 };
 
@@ -67,14 +71,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let fleet = invitations::load_active_fleet(&data, &path)?;
     let period = requested_period(args, &command_zone(args, &fleet)?)?;
-    let selection = select_past(args.positionals(), &fleet)?;
-    let patterns = resolve_patterns(args.positionals(), &fleet)?;
-    let request = ReportRequest { unobserved, ..period.for_customer(&fleet, &patterns) };
-
-    let mut report = build(&data, &fleet.into(), request, &selection)?;
-    if needs_unfinished_minutes(&report) {
-        add_unfinished_minutes(&mut report, &fetch_unfinished_minutes(&data), &selection);
-    }
+    let request = ReportRequest { unobserved, ..period };
+    let report = requested_report(&data, &fleet.into(), args.positionals(), request, format)?;
     if !data.is_dir() {
         let data = data.display();
         let _ =
@@ -85,6 +83,28 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
     }
     Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })
+}
+
+/// Builds the report on the targets that `patterns` select. If it is to be HTML and they select a
+/// customer, it has only what the customer may see.
+pub(crate) fn requested_report(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    patterns: &[String],
+    request: ReportRequest,
+    format: Format,
+) -> error::Result<Report> {
+    let selection = select_past(patterns, fleet)?;
+    let patterns = resolve_patterns(patterns, fleet)?;
+    let request = request.for_customer(fleet, &patterns);
+    if let (Format::Html, Some(selection)) = (format, customer_selection(fleet, &patterns)) {
+        return Ok(build(data, fleet, request, &selection)?.for_customer(fleet, &selection));
+    }
+    let mut report = build(data, fleet, request, &selection)?;
+    if needs_unfinished_minutes(&report) {
+        add_unfinished_minutes(&mut report, &fetch_unfinished_minutes(data), &selection);
+    }
+    Ok(report)
 }
 
 /// Handles [`UNFINISHED_MINUTES`] in the running manager.
@@ -163,7 +183,7 @@ mod tests {
     use super::*;
     use crate::manager::history::report::run;
     use crate::model::Wall;
-    use crate::model::config::{Fleet, KeyRule, parse_fleet};
+    use crate::model::config::{KeyRule, parse_fleet};
 
     #[test]
     fn a_report_includes_the_unfinished_minute_of_its_own_sites_only() {

@@ -64,6 +64,11 @@ impl SiteIncident<'_> {
     /// Describes the incident with its evidence, as in
     /// `line down: the router answered, the provider did not; the path ends after hop 1, 192.168.1.1`.
     pub fn describe(&self) -> String {
+        self.describe_as(self.kind.label())
+    }
+
+    /// Like [`SiteIncident::describe`], but calls the incident `label`.
+    pub fn describe_as(&self, label: &str) -> String {
         let mut evidence = Vec::new();
         match self.kind {
             IncidentKind::Outage(outage) => {
@@ -76,9 +81,9 @@ impl SiteIncident<'_> {
             IncidentKind::Backup => {}
         }
         if evidence.is_empty() {
-            return self.kind.label().to_string();
+            return label.to_string();
         }
-        format!("{}: {}", self.kind.label(), evidence.join("; "))
+        format!("{label}: {}", evidence.join("; "))
     }
 
     /// Lists the hops that replied, as in `path: 1 192.168.1.1, 2 198.51.100.1`. Returns `None` if

@@ -77,6 +77,25 @@ impl SiteReport {
         }
     }
 
+    /// Removes the addresses, the traces and the operator's note. Every field is listed, so that a
+    /// new one can't be passed on by accident.
+    pub fn without_addresses(self) -> SiteReport {
+        SiteReport {
+            name: self.name,
+            since: self.since,
+            uptime: self.uptime,
+            outages: self.outages,
+            is_down: self.is_down,
+            degraded: self.degraded,
+            backup: self.backup,
+            losses: self.losses,
+            traces: Vec::new(),
+            quality: self.quality,
+            addresses: Vec::new(),
+            note: None,
+        }
+    }
+
     /// Returns the packet loss in a degraded period, including any part outside the report's period.
     pub fn loss_during(&self, span: Span) -> Ratio {
         let during = self.losses.iter().filter(|loss| loss.span().overlap(span).is_some());

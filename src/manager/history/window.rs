@@ -594,13 +594,15 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
     ) -> Vec<Outage> {
-        self.newest_outages(OUTAGES_MAX, window, selection, is_shown)
+        self.newest_outages(OUTAGES_MAX, None, window, selection, is_shown)
     }
 
-    /// Like [`HistoryWindow::outages`], but returns up to `limit` outages.
-    pub(super) fn newest_outages(
+    /// Like [`HistoryWindow::outages`], but returns up to `limit` outages. If `after` is the start
+    /// and the target of an outage, the list begins with the one that follows it.
+    pub(crate) fn newest_outages(
         &self,
         limit: usize,
+        after: Option<(Wall, &Name)>,
         window: Span,
         selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
@@ -611,11 +613,26 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             down_spans.extend(outages.into_iter().map(|outage| (outage, name)));
         }
         down_spans.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
+        if let Some((from, name)) = after {
+            down_spans
+                .retain(|(outage, target)| (Reverse(outage.from), *target) > (Reverse(from), name));
+        }
         down_spans.truncate(limit);
         down_spans
             .into_iter()
             .map(|(outage, target)| self.describe_outage(outage, target, window, selection))
             .collect()
+    }
+
+    /// Returns the time from which the timelines of the selected targets are complete, if one of
+    /// them changed its state so often that its older changes were dropped.
+    pub(crate) fn trimmed_until(&self, selection: &Selection, now: Wall) -> Option<Wall> {
+        let selected =
+            self.rows.iter().filter(|row| !self.selected_spans(&row.target, selection).is_empty());
+        let rows = selected.flat_map(|row| self.rows_of(&row.target, &row.agent));
+        let timelines = rows.map(|row| row.timeline(now));
+        let full = timelines.filter(|timeline| timeline.changes.len() >= self.scope.changes_max);
+        full.filter_map(|timeline| Some(timeline.changes.first()?.0)).max()
     }
 
     /// Builds an `Outage` from a period of downtime. The result includes the agents that observed

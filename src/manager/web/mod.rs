@@ -107,7 +107,7 @@ const ROUTES: &[(&str, Handler)] = &[
     ("/metrics/", Handler::Operator(|web, view, _| Ok(metrics::render(web, view, true)))),
     ("/metrics/short", Handler::Operator(|web, view, _| Ok(metrics::render(web, view, false)))),
     ("/api/v1/status", Handler::Operator(|web, view, _| Ok(api::status(web, view)))),
-    ("/api/v1/outages", Handler::Operator(api::outages)),
+    ("/api/v1/outages", Handler::Operator(outages::api)),
     ("/api/v1/silences", Handler::Operator(|web, _, _| Ok(api::list_silences(web)))),
     ("/api/v1/targets/*", Handler::Operator(api::target)),
     ("/api/v1/report", Handler::Operator(|_, view, request| report::api(view, request))),

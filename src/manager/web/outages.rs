@@ -1,22 +1,24 @@
-//! Lists recent outages for the web pages and the Atom feed (RFC 4287).
+//! Lists recent outages for the web pages, the API and the Atom feed (RFC 4287).
 //!
 //! A feed entry keeps its ID as long as the outage's start time doesn't change. Links are relative,
 //! so that they work behind a proxy under any path.
 
 use std::time::Duration;
 
+use super::api::requested_window;
 use super::components::{format_elapsed, seen_by};
-
-use super::{Result, View};
+use super::{Result, View, Web, bad_request, history_unread};
 use crate::base::crypto::sha256;
 use crate::base::html::{Html, html};
+use crate::base::json::document;
 use crate::base::text::hex;
+use crate::base::time_zone::Zone;
 use crate::base::units::timestamp;
-use crate::manager::history::window::Outage;
-
+use crate::manager::history::window::{OUTAGES_MAX, Outage};
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
-use crate::net::http::reply::{ATOM, Reply};
+use crate::net::http::reply::{ATOM, JSON, Reply};
+use crate::net::http::request::{Request, percent_encode};
 
 /// Maximum age of an outage that counts as recent.
 pub const RECENT: Duration = Duration::from_secs(30 * 86_400);
@@ -29,6 +31,89 @@ pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
     // Drop outages that began before the window, because their start time is unknown.
     outages.retain(|outage| outage.from > from);
     Ok(outages)
+}
+
+/// Where a list of outages continues. It includes the period, so that all pages cover the same one
+/// even if it was given as an age.
+#[derive(Debug, PartialEq, Eq)]
+struct Cursor {
+    window: Span,
+    /// The start and the target of the last outage on the previous page.
+    from: Wall,
+    target: Name,
+}
+
+impl Cursor {
+    fn parse(text: &str) -> Option<Cursor> {
+        let mut parts = text.splitn(4, '.');
+        let mut time = || parts.next()?.parse().ok().map(Wall).filter(|at| *at <= Wall::LAST);
+        let window = Span { from: time()?, until: time()? };
+        let from = time()?;
+        let target = parts.next()?.parse().ok()?;
+        window.contains(from).then_some(Cursor { window, from, target })
+    }
+
+    fn to_text(&self) -> String {
+        format!("{}.{}.{}.{}", self.window.from.0, self.window.until.0, self.from.0, self.target)
+    }
+}
+
+/// Handles `/api/v1/outages`, with a query such as `?target=web&since=7d`. With `sites=true`, it also
+/// lists the outages of the agents' own hosts and networks.
+pub fn api(web: &Web, view: &View, request: &Request) -> Result {
+    let selected = view.select(request.query("target"))?;
+    let selection = selected.selection();
+    let invalid_cursor = || bad_request("cursor", "expected the value from the link in \"next\"");
+    let cursor = request.query("cursor").map(|text| Cursor::parse(text).ok_or_else(invalid_cursor));
+    let cursor = cursor.transpose()?;
+    let window = match &cursor {
+        Some(cursor) if cursor.window.until > view.now => return Err(invalid_cursor()),
+        Some(cursor) => cursor.window,
+        None => requested_window(view, request, RECENT, &Zone::default())?,
+    };
+    let wants_sites = match request.query("sites") {
+        None | Some("false") => false,
+        Some("true") => true,
+        Some(_) => return Err(bad_request("sites", "expected true or false")),
+    };
+    let trend_data = web.trends.lock_data();
+    if !trend_data.is_complete {
+        return Err(history_unread());
+    }
+
+    let past = &trend_data.past;
+    let after = cursor.as_ref().map(|cursor| (cursor.from, &cursor.target));
+    // Ask for one more than fits, to learn whether there is another page.
+    let mut outages = past.newest_outages(OUTAGES_MAX + 1, after, window, selection, |_| true);
+    let mut next = None;
+    if outages.len() > OUTAGES_MAX {
+        outages.truncate(OUTAGES_MAX);
+        next = outages.last().map(|last| next_page(request, window, last));
+    }
+    let complete_from = past.trimmed_until(selection, view.now).filter(|at| *at > window.from);
+
+    let text = document(|o| {
+        o.objects("outages", &outages, |o, outage| outage.write(o));
+        if wants_sites {
+            let mut sites = past.sites(window, selection, view.now);
+            sites.retain(|site| selection.has_agent(&site.name));
+            o.objects("sites", &sites, |o, site| site.write(o));
+        }
+        o.field("truncated", &(next.is_some() || complete_from.is_some()).then_some(true))
+            .field("next", &next)
+            .field("complete_from", &complete_from);
+    });
+    Ok(Reply::new(JSON, text))
+}
+
+/// Returns the link to the outages that follow `last`.
+fn next_page(request: &Request, window: Span, last: &Outage) -> String {
+    let cursor = Cursor { window, from: last.from, target: last.target.clone() };
+    let mut link = format!("{}?cursor={}", request.path, percent_encode(&cursor.to_text()));
+    if let Some(target) = request.query("target") {
+        link += &format!("&target={}", percent_encode(target));
+    }
+    link
 }
 
 /// Handles `/feed.atom`.

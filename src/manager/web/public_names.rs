@@ -73,10 +73,14 @@ impl DisplayNames {
     /// fleet is omitted.
     pub fn for_group(fleet: &Fleet, group: &Name) -> DisplayNames {
         let members = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
+        // The page is headed by the customer's name, so the note says who provides it.
+        let sender = [fleet.page.title.as_deref().unwrap_or_default(), &fleet.page.note];
+        let sender: Vec<&str> = sender.into_iter().filter(|text| !text.is_empty()).collect();
+        let title = Some(fleet.title_of(group));
         let fleet = Fleet {
             zone: Some(fleet.zone_of(Some(group))),
             targets: members.cloned().collect(),
-            page: PageSettings { title: Some(fleet.title_of(group)), ..PageSettings::default() },
+            page: PageSettings { title, note: sender.join(" · "), ..PageSettings::default() },
             defaults: fleet.defaults.clone(),
             catalogue: Arc::clone(&fleet.catalogue),
             ..Fleet::default()

@@ -1,7 +1,7 @@
 //! Serves `/report`, and the JSON form of the same report for the API.
 //!
-//! Reports are never public. A client with a group's access token gets the report for that group,
-//! without the details that are also hidden on the group's status page.
+//! Reports are never public. A client with a group's access token gets the customer's report
+//! for that group.
 
 use std::str::FromStr;
 
@@ -32,7 +32,7 @@ pub fn page(view: &View, request: &Request) -> Result {
     };
 
     let period = requested_period(view, request, &selected.zone)?;
-    let report = build(view, request, period, &selected)?;
+    let report = build(view, request, period, &selected, format)?;
 
     Ok(match format {
         Format::Html => html_reply(report.html(navigation(&report, request))),
@@ -52,7 +52,7 @@ pub fn api(view: &View, request: &Request) -> Result {
         let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
         ReportRequest::new(window, view.now, selected.zone.clone())
     };
-    Ok(Reply::new(JSON, build(view, request, period, &selected)?.json()))
+    Ok(Reply::new(JSON, build(view, request, period, &selected, Format::Json)?.json()))
 }
 
 /// Builds the report for `period`, with the request's rule for unobserved time.
@@ -61,11 +61,12 @@ fn build(
     request: &Request,
     mut period: ReportRequest,
     selected: &Selected,
+    format: Format,
 ) -> Result<Report> {
     if let Some(rule) = keyword(request, "unobserved")? {
         period.unobserved = rule;
     }
-    view.report(period, selected)
+    view.report(period, selected, format)
 }
 
 /// Returns a report request for the period given by `month`, or by `since` and `until`.

@@ -2,7 +2,8 @@
 //!
 //! Pages, badges, the feed and reports are rendered from a [`View`] and nothing else. The fleet,
 //! the board and the history are private to this module, so a renderer can't show what the view
-//! withholds. Only the operator sees addresses, agents, sites, error messages and certificates.
+//! withholds. Only the operator sees addresses, agents, sites, error messages and certificates,
+//! except that a group's report includes its own sites.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -19,7 +20,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::QualitySummary;
-use crate::manager::history::report::{self, Report, ReportRequest};
+use crate::manager::history::report::{self, Format, Report, ReportRequest};
 use crate::manager::history::runs::{TOLERANCE, latest_runs};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends};
@@ -473,13 +474,25 @@ impl View {
         pattern.map_err(|_| bad_request("target", "expected the name of a target"))
     }
 
-    /// Builds a report on the `selected` targets.
-    pub fn report(&self, request: ReportRequest, selected: &Selected) -> Result<Report> {
+    /// Builds a report on the `selected` targets. The operator gets a customer's HTML report as the
+    /// customer does, so that it can be passed on.
+    pub fn report(
+        &self,
+        request: ReportRequest,
+        selected: &Selected,
+        format: Format,
+    ) -> Result<Report> {
         let fleet = self.core.fleet();
         let request = request.for_customer(&fleet, &selected.patterns);
+        let customer = match (&self.operator, format) {
+            (None, _) => Some(selected.selection.clone()),
+            (Some(_), Format::Html) => report::customer_selection(&fleet, &selected.patterns),
+            (Some(_), _) => None,
+        };
+        let selection = customer.as_ref().unwrap_or(&selected.selection);
         let _guard = lock(&self.reading);
-        let report = report::build(self.core.data(), &fleet, request, &selected.selection)?;
-        Ok(if self.operator.is_some() { report } else { report.without_private_details() })
+        let report = report::build(self.core.data(), &fleet, request, selection)?;
+        Ok(if customer.is_some() { report.for_customer(&fleet, selection) } else { report })
     }
 }
 

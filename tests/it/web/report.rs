@@ -32,7 +32,7 @@ fn a_live_page_ends_when_its_token_is_replaced() {
 #[test]
 fn a_groups_token_gets_its_own_report_and_the_public_gets_none() {
     let (site, _agent) = site(
-        r#","zone":"<+09>-9","page":{"title":"Northwind"},
+        r#","zone":"<+09>-9","page":{"title":"Northwind","note":"Call 555"},
         "groups":[{"name":"shop","title":"Shop <&> Co","zone":"<-03>3","token_file":"shop.token"}],
         "maintenance":[{"targets":["*"],"weekly":"Mon-Sun 00:00-24:00","comment":"confidential"}]"#,
     );
@@ -46,7 +46,9 @@ fn a_groups_token_gets_its_own_report_and_the_public_gets_none() {
 
     let whole = get_with(http, "/report?since=1h", &[OWNER]);
     whole.status(200).has("<h1>Northwind</h1>").has("UTC+09").has("t1").has("confidential");
+    get_with(http, "/", &[CUSTOMER]).has("<small>Northwind · Call 555</small>");
     get_with(http, "/report?since=1h", &[CUSTOMER])
+        .has("<p>From Northwind</p><p>Call 555</p>")
         .has("<h1>Shop &lt;&amp;&gt; Co</h1>")
         .has("UTC-03");
     for format in ["html", "text", "json", "csv", "csv&outages=true"] {
@@ -55,10 +57,21 @@ fn a_groups_token_gets_its_own_report_and_the_public_gets_none() {
         let answer = get_with(http, &path, &[CUSTOMER]);
         answer.status(200);
         assert_eq!(answer.body.contains("t0"), !format.contains("outages"), "{}", answer.body);
-        for hidden in ["t1", "attic", "Northwind", "confidential", "127."] {
+        for hidden in ["t1", "attic", "confidential", "127."] {
             assert!(!answer.body.contains(hidden), "{format} has {hidden}: {}", answer.body);
         }
     }
+
+    // The command and both tokens give the same document, apart from its links and its date.
+    let main =
+        |page: &str| page[page.find("<main>").unwrap()..page.find("Created").unwrap()].to_string();
+    let args = ["report", "group:shop", "--month", "2024-02", "--format", "html"];
+    let printed = main(&run(&mut site.reading_command(&args)).stdout);
+    for token in [OWNER, CUSTOMER] {
+        let page = get_with(http, "/report?month=2024-02&target=group:shop", &[token]);
+        assert_eq!(main(&page.body), printed);
+    }
+    get_with(http, "/report?since=1h&target=group:shop", &[OWNER]).has("t0").lacks("confidential");
     for target in ["t1", "none"] {
         get_with(http, &format!("/report?target={target}"), &[CUSTOMER]).status(403);
     }

@@ -83,7 +83,7 @@ impl<'w> Accountant<'w> {
                 sites.entry(agent).or_insert_with(|| history.site(agent, now));
             }
         }
-        let comments = Comments::new(&history.fleet, selection);
+        let comments = Comments::new(&history.fleet);
         Accountant { past: history, part: selection, sites, comments }
     }
 

@@ -1,7 +1,7 @@
 //! Formats a report as CSV (RFC 4180) for spreadsheets.
 //!
 //! Each row is one object of the JSON report, and each column is one of its keys. The two formats
-//! therefore can't disagree.
+//! therefore can't disagree. An object that has `parts` gets a row for each of them instead.
 
 use super::Report;
 use crate::base::json::{self, Field, Kind, Value};
@@ -29,6 +29,9 @@ const TARGET_COLUMNS: &[&str] = &[
     "p99_us",
     "max_us",
     "removed",
+    "goal",
+    "goal_met",
+    "allowed_down_ms",
 ];
 const OUTAGE_COLUMNS: &[&str] = &[
     "target",
@@ -41,6 +44,7 @@ const OUTAGE_COLUMNS: &[&str] = &[
     "agents",
     "from",
     "until",
+    "group",
 ];
 /// The byte order mark, without which Excel reads the file in a legacy encoding. It is omitted from
 /// plain ASCII files, because some other programs treat it as text.
@@ -50,7 +54,7 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
 impl Report {
-    /// Formats the report with one row per target.
+    /// Formats the report with one row per target and group.
     pub(super) fn targets_csv(&self) -> String {
         self.csv("targets", TARGET_COLUMNS)
     }
@@ -66,10 +70,14 @@ impl Report {
         let text = self.json();
         let document = json::parse(text.as_bytes()).expect("a report is valid JSON");
         let mut out = columns.join(",") + "\r\n";
-        document.get(list).expect("a report has this list").each_item(|row| {
-            let cells = columns.iter().map(|key| row.get(key).map(cell).unwrap_or_default());
-            out += &cells.collect::<Vec<String>>().join(",");
-            out += "\r\n";
+        document.get(list).expect("a report has this list").each_item(|whole| {
+            let parts = whole.get("parts").and_then(Value::array);
+            for part in parts.unwrap_or_else(|| vec![whole]) {
+                let values = columns.iter().map(|key| part.get(key).or_else(|| whole.get(key)));
+                let cells = values.map(|value| value.map(cell).unwrap_or_default());
+                out += &cells.collect::<Vec<String>>().join(",");
+                out += "\r\n";
+            }
         });
         if !out.is_ascii() {
             out.insert(0, BYTE_ORDER_MARK);

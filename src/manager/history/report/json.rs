@@ -1,12 +1,15 @@
 //! Formats a report as JSON.
 
 use super::account::{MaintenanceEntry, PartialOutage};
+use super::goal::Verdict;
+use super::part::{OutagePart, Row};
 use super::wording::span_ms;
 use super::{Report, ReportStats, TargetReport};
 use crate::base::json::{Object, document};
 use crate::manager::history::window::Outage;
 use crate::model::maintenance::Span;
-use crate::model::{Name, Wall};
+use crate::model::stats::Ratio;
+use crate::model::{Goal, Name, Wall};
 
 impl Report {
     /// Formats the report as a JSON document. The CSV formats are derived from this document.
@@ -15,7 +18,9 @@ impl Report {
             o.field("since", &self.since).field("until", &self.until);
             o.objects("targets", &self.targets, |o, target| self.write_target(o, target));
             o.objects("groups", &self.groups, |o, (name, totals)| {
-                self.write_totals(o, name, totals)
+                self.write_totals(o, name, totals);
+                let (goal, verdict) = self.assess_group(name).unzip();
+                write_verdict(o, goal, verdict.flatten());
             });
             o.objects("tags", &self.tags, |o, (name, totals)| self.write_totals(o, name, totals));
             o.objects("sites", &self.sites, |o, site| {
@@ -38,7 +43,8 @@ impl Report {
     }
 
     fn write_lists(&self, o: &mut Object<'_>) {
-        o.objects("outages", &self.outages, |o, outage| self.write_outage(o, outage));
+        let outages = self.outages.iter().zip(self.outage_parts());
+        o.objects("outages", outages, |o, (outage, parts)| self.write_outage(o, outage, &parts));
         o.objects("partial_outages", &self.partial_outages, write_partial_outage);
         o.objects("maintenance", &self.maintenance, write_maintenance);
 
@@ -58,6 +64,23 @@ impl Report {
         o.field("group", &target.group).field("tags", &tags);
         o.field("removed", &target.removed.then_some(true));
         o.objects("agents", &target.agents, |o, (agent, stats)| self.write_stats(o, agent, stats));
+        // Like `group`, the goal of a target that moved is that of its last part.
+        if let Some(last) = target.rows().next_back() {
+            self.write_goal(o, last);
+        }
+        if target.has_moved() {
+            o.objects("parts", target.rows(), |o, row| {
+                self.write_totals(o, &target.name, &row.part.stats);
+                o.or_null("group", row.part.group.clone()).field("tags", &row.part.tags);
+                self.write_goal(o, row);
+            });
+        }
+    }
+
+    fn write_goal(&self, o: &mut Object<'_>, row: Row<'_>) {
+        let assessment = self.assess(row);
+        write_verdict(o, row.part.goal, assessment.map(|assessment| assessment.verdict));
+        o.or_null("allowed_down_ms", assessment.map(|assessment| assessment.allowed_ms));
     }
 
     /// Writes the statistics of a target, a group or a tag, including its up, down, excluded and
@@ -93,13 +116,27 @@ impl Report {
             .field("estimated", &Some(counted.estimated).filter(|probes| *probes > 0));
     }
 
-    /// Writes an outage in the same JSON form as the API, plus its start and end in local time for
-    /// use in spreadsheets.
-    fn write_outage(&self, o: &mut Object<'_>, outage: &Outage) {
+    /// Writes an outage in the same JSON form as the API, plus its group, and its start and end in
+    /// local time for use in spreadsheets.
+    fn write_outage(&self, o: &mut Object<'_>, outage: &Outage, parts: &[OutagePart<'_>]) {
         outage.write(o);
-        o.field("from_local", &self.spreadsheet_time(outage.from))
-            .or_null("until_local", outage.until.map(|at| self.spreadsheet_time(at)))
-            .str("zone", self.request.zone.name());
+        self.write_local_times(o, outage.from, outage.until);
+        o.str("zone", self.request.zone.name())
+            .field("group", &parts.first().and_then(|first| first.row.part.group.clone()));
+        if parts.len() > 1 {
+            o.objects("parts", parts.iter().rev(), |o, part| {
+                o.or_null("group", part.row.part.group.clone())
+                    .field("from", &part.from)
+                    .or_null("until", part.until)
+                    .u64("duration_ms", part.ms);
+                self.write_local_times(o, part.from, part.until);
+            });
+        }
+    }
+
+    fn write_local_times(&self, o: &mut Object<'_>, from: Wall, until: Option<Wall>) {
+        o.field("from_local", &self.spreadsheet_time(from))
+            .or_null("until_local", until.map(|at| self.spreadsheet_time(at)));
     }
 
     /// Formats a local time without its zone, so that a spreadsheet recognises it as a time.
@@ -107,6 +144,12 @@ impl Report {
         let time = self.local(at);
         format!("{} {}", time.date(), time.bare_second())
     }
+}
+
+/// Writes the goal as a fraction of 1, and whether it was met. Either may be null.
+fn write_verdict(o: &mut Object<'_>, goal: Option<Goal>, verdict: Option<Verdict>) {
+    let goal = goal.map(|goal| Ratio(goal.millionths().into(), 1_000_000)).unwrap_or_default();
+    o.f64("goal", goal.fraction()).or_null("goal_met", verdict.and_then(Verdict::is_met));
 }
 
 fn write_partial_outage(o: &mut Object<'_>, outage: &PartialOutage) {
@@ -124,6 +167,7 @@ fn write_maintenance(o: &mut Object<'_>, entry: &MaintenanceEntry) {
         .u64("down_ms", entry.down_ms)
         .field("entered_afterwards", &entry.entered_afterwards.is_some())
         .field("entered", &entry.entered_afterwards)
+        .field("title", &entry.title)
         .field("comment", &entry.comment);
 }
 

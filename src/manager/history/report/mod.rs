@@ -14,9 +14,12 @@
 mod account;
 mod comments;
 mod csv;
+mod customer;
+mod goal;
 mod html;
 mod json;
 mod ledger;
+mod part;
 mod request;
 mod text;
 mod wording;
@@ -27,7 +30,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::account::{Accountant, MaintenanceEntry, PartialOutage, PendingAgent, merge_maintenance};
+use self::customer::Audience;
 use self::ledger::{Ledger, TimeTotals};
+use self::part::TargetPart;
 use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::site::SiteContext;
@@ -35,11 +40,12 @@ use crate::manager::history::scope::Scope;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::{HistoryWindow, Outage};
-use crate::model::config::{CatalogueTarget, Fleet, Selection, former_name};
+use crate::model::config::{Catalogue, CatalogueTarget, Fleet, Selection, former_name};
 use crate::model::maintenance::Span;
 use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans};
-use crate::model::{Certificate, Name, Wall};
+use crate::model::{Certificate, Goal, Name, Wall};
 
+pub(crate) use customer::customer_selection;
 pub(crate) use html::STYLE;
 pub(crate) use request::{Format, ReportRequest, UnobservedRule};
 
@@ -59,6 +65,8 @@ pub struct ReportStats {
     pub(crate) time: TimeTotals,
     /// The time excluded from uptime by maintenance windows that were added retroactively.
     pub(crate) excluded_afterwards_ms: u64,
+    /// The part of `counted.probes` that only polled a heartbeat, and so means nothing to a reader.
+    pub(crate) heartbeat_polls: u64,
     /// The most recently seen certificate. In statistics that combine several agents or targets,
     /// this is the [`worst`] one.
     pub certificate: Option<Certificate>,
@@ -130,6 +138,7 @@ impl ReportStats {
         self.scheduled_ms += other.scheduled_ms;
         self.time.merge(&other.time);
         self.excluded_afterwards_ms += other.excluded_afterwards_ms;
+        self.heartbeat_polls += other.heartbeat_polls;
         self.certificate = worst(self.certificate.iter().chain(&other.certificate)).cloned();
     }
 }
@@ -156,17 +165,24 @@ pub struct TargetReport {
     pub all: ReportStats,
     /// Statistics per agent, sorted by name.
     pub agents: Vec<(Name, ReportStats)>,
+    /// The figures for each group that the target was in. The last is for `group`.
+    parts: Vec<TargetPart>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     pub(crate) request: ReportRequest,
+    audience: Audience,
     pub since: Wall,
     pub until: Wall,
     /// The targets in fleet file order, followed by the removed ones.
     pub targets: Vec<TargetReport>,
+    /// The text that people read instead of a name, for the targets that have a title.
+    titles: HashMap<Name, String>,
     /// Totals per group, sorted by name.
     pub groups: Vec<(Name, ReportStats)>,
+    /// The goal that counts for the period, for the groups that have one.
+    group_goals: BTreeMap<Name, Goal>,
     /// Totals per tag, sorted by name.
     pub tags: Vec<(Name, ReportStats)>,
     /// The outages, newest first.
@@ -212,14 +228,17 @@ pub(crate) fn build(
     let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
     let removed = catalogue.targets().filter(|target| !target.is_listed());
     let mut targets = Vec::new();
-    let mut groups: BTreeMap<Name, ReportStats> = BTreeMap::new();
     for catalogue_target in listed.chain(removed) {
-        if let Some(target) = target_report(&history, &accountant, catalogue_target, selection) {
-            add_to_groups(&mut groups, &history, &accountant, catalogue_target, &target, selection);
-            targets.push(target);
-        }
+        targets.extend(target_report(&history, &accountant, catalogue_target, selection));
     }
     make_names_unique(&mut targets);
+    let groups = totals_by_group(&targets);
+    let mut group_goals = BTreeMap::new();
+    for (group, _) in &groups {
+        if let Some(goal) = catalogue.group_goal(group, window.from) {
+            group_goals.insert(group.clone(), goal);
+        }
+    }
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
@@ -243,9 +262,12 @@ pub(crate) fn build(
     let maintenance = targets.iter().flat_map(|target| accountant.maintenance(target));
     Ok(Report {
         request,
+        audience: Audience::Operator,
         since: window.from,
         until: window.until,
-        groups: groups.into_iter().collect(),
+        titles: titles(&targets, catalogue),
+        groups,
+        group_goals,
         tags: totals_by_tag(&targets),
         outages: list_outages(&history, &targets, selection),
         sites,
@@ -270,40 +292,6 @@ impl Report {
             UnobservedRule::Down => {
                 Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
             }
-        }
-    }
-
-    /// Removes the details that are hidden from a group's viewers: agents and their sites, error
-    /// messages, certificates, and the operator's comments. Every field is listed, so that a new one
-    /// can't be passed on by accident.
-    pub(crate) fn without_private_details(mut self) -> Report {
-        for target in &mut self.targets {
-            target.agents.clear();
-            target.all.certificate = None;
-        }
-        for (_, total) in self.groups.iter_mut().chain(&mut self.tags) {
-            total.certificate = None;
-        }
-        for outage in &mut self.outages {
-            *outage = outage.anonymous(&outage.target);
-        }
-        for entry in &mut self.maintenance {
-            entry.comment = None;
-        }
-        Report {
-            request: self.request,
-            since: self.since,
-            until: self.until,
-            targets: self.targets,
-            groups: self.groups,
-            tags: self.tags,
-            outages: self.outages,
-            sites: Vec::new(),
-            deleted: Vec::new(),
-            partial_outages: Vec::new(),
-            maintenance: self.maintenance,
-            has_missing_results: self.has_missing_results,
-            pending: Vec::new(),
         }
     }
 
@@ -398,8 +386,10 @@ fn target_report(
         tags: target.tags_in(group, tagged_until).to_vec(),
         all: ReportStats::default(),
         agents,
+        parts: Vec::new(),
     };
     report.all = accountant.with_time(all, &report, &report.existed);
+    report.parts = part::split(history, accountant, target, &report);
     Some(report)
 }
 
@@ -426,6 +416,10 @@ fn statistics(
             worst(overall.certificate.iter().chain(&agent_stats.certificate)).cloned();
         agents.push((agent.clone(), agent_stats));
     }
+    let known = history.scope.catalogue.get(target);
+    if known.is_some_and(|known| !known.used_network_at(history.scope.window.until)) {
+        overall.heartbeat_polls = overall.counted.probes;
+    }
     (overall, agents)
 }
 
@@ -444,38 +438,24 @@ fn availability(
     }
 }
 
-/// Adds a target's statistics to its group's totals. If the target has moved between groups, each
-/// group is credited with the period in which the target was a member.
-fn add_to_groups(
-    totals: &mut BTreeMap<Name, ReportStats>,
-    history: &HistoryWindow<ProbeCounts>,
-    accountant: &Accountant<'_>,
-    catalogue_target: &CatalogueTarget,
-    target: &TargetReport,
-    selection: &Selection,
-) {
-    let mut groups = HashSet::from([target.group.as_ref()]);
-    for (span, group) in catalogue_target.groups() {
-        if selection.has_part(catalogue_target, group)
-            && target.existed.within(span).next().is_some()
-        {
-            groups.insert(group);
+/// Returns the titles of `targets` by name. A title that several of them share is followed by the
+/// name.
+fn titles(targets: &[TargetReport], catalogue: &Catalogue) -> HashMap<Name, String> {
+    let mut names_by_title: HashMap<&str, Vec<&Name>> = HashMap::new();
+    for target in targets {
+        let known = catalogue.get(&target.label);
+        if let Some(title) = known.and_then(|known| known.title_in(target.group.as_ref())) {
+            names_by_title.entry(title).or_default().push(&target.name);
         }
     }
-    for group in groups.iter().copied().flatten() {
-        let total = totals.entry(group.clone()).or_default();
-        if groups.len() == 1 {
-            total.merge(&target.all);
-        } else {
-            let group_selection = Selection::of_group(group);
-            let (stats, _) = statistics(history, &target.label, &group_selection);
-            total.merge(&accountant.with_time(
-                stats,
-                target,
-                &history.existed(&target.label, &group_selection),
-            ));
+    let mut titles = HashMap::new();
+    for (title, names) in names_by_title {
+        for &name in &names {
+            let text = if names.len() > 1 { format!("{title} ({name})") } else { title.into() };
+            titles.insert(name.clone(), text);
         }
     }
+    titles
 }
 
 /// Adds a suffix such as `.former` to duplicate target names, which occur when a name has been
@@ -509,7 +489,7 @@ fn list_outages(
     let by_label: HashMap<&Name, &TargetReport> =
         targets.iter().map(|target| (&target.label, target)).collect();
     let mut outages =
-        history.newest_outages(usize::MAX, history.scope.window, selection, |label| {
+        history.newest_outages(usize::MAX, None, history.scope.window, selection, |label| {
             by_label.contains_key(label)
         });
     for outage in &mut outages {
@@ -518,6 +498,17 @@ fn list_outages(
         outage.agents.retain(|agent| target.agents.iter().any(|(shown, _)| shown == agent));
     }
     outages
+}
+
+/// Sums the statistics of the targets' parts by group, sorted by group.
+fn totals_by_group(targets: &[TargetReport]) -> Vec<(Name, ReportStats)> {
+    let mut sums: BTreeMap<Name, ReportStats> = BTreeMap::new();
+    for part in targets.iter().flat_map(|target| &target.parts) {
+        if let Some(group) = &part.group {
+            sums.entry(group.clone()).or_default().merge(&part.stats);
+        }
+    }
+    sums.into_iter().collect()
 }
 
 /// Sums the statistics of the targets by tag, sorted by tag.

@@ -1,28 +1,34 @@
 //! Formats a report as plain text.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
-use super::wording::{describe_failure, length_text, span_ms};
-use super::{Report, ReportStats, TargetReport};
+use super::goal::{Verdict, uptime_digits};
+use super::part::Row;
+use super::wording::{LISTED_MIN_MS, describe_failure, length_text, span_ms};
+use super::{Report, ReportStats};
 use crate::base::text::escape;
 use crate::base::text::table::following_table;
 use crate::base::units::{format_count, format_duration, format_latency};
 use crate::manager::board::PARTIAL_OUTAGE_DELAY;
 use crate::manager::evaluate::certificate::short_status;
-use crate::manager::history::site_incidents::{address_table, incident_table};
-use crate::model::millis;
+use crate::manager::history::site_incidents::{address_table, incident_table, summarise};
+use crate::model::maintenance::GROUP;
 use crate::model::stats::{Ratio, percent};
+use crate::model::{Name, millis};
 
 impl Report {
     /// Formats the report as a series of tables. Empty tables are omitted.
     pub fn text(&self) -> String {
         let mut out = format!("{}\n{}\n", self.heading(), self.describe_finality());
+        for line in self.sender_lines() {
+            out += &format!("{}\n", escape(&line));
+        }
         if self.targets.is_empty() {
             return out + "\nTARGET\nThe fleet had no targets during this period.\n";
         }
 
-        let target_rows =
-            self.targets.iter().map(|target| self.stats_row(&target_label(target), &target.all));
+        let target_rows = self.rows().map(|row| self.stats_row(&self.label(row), &row.part.stats));
         out += &stats_table("TARGET", target_rows.collect());
         for (title, totals) in [("GROUP", &self.groups), ("TAG", &self.tags)] {
             out += &stats_table(
@@ -31,11 +37,11 @@ impl Report {
             );
         }
 
+        out += &self.goal_table();
         out += &self.time_table();
         out += &self.site_table();
 
-        let never_down = self.targets.iter().filter(|target| target.all.uptime.down_ms == 0);
-        out += &failed_probes_table(never_down);
+        out += &self.failed_probes_table();
         out += &self.packet_loss_table();
 
         out += &self.outage_table();
@@ -46,10 +52,23 @@ impl Report {
         out += &self.certificate_table();
         out += &self.site_sections();
 
-        for caveat in self.caveats() {
-            out += &format!("\n{caveat}\n");
+        let caveats = self.caveats();
+        if !caveats.is_empty() {
+            out.push('\n');
+        }
+        for caveat in caveats {
+            out += &format!("{}\n", escape(&caveat));
         }
         out
+    }
+
+    fn label(&self, row: Row<'_>) -> String {
+        let title = self.row_title(row);
+        if row.target.removed { format!("{title} (removed)") } else { title }
+    }
+
+    fn title_cell(&self, name: &Name) -> String {
+        self.title_of(name.as_str()).to_string()
     }
 
     /// Formats the heading, with the customer, the exact period and the time zone.
@@ -70,9 +89,10 @@ impl Report {
     fn stats_row(&self, name: &str, stats: &ReportStats) -> [String; 11] {
         let ReportStats { counted, uptime, .. } = stats;
         let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(format_latency)));
+        let probes = counted.probes - stats.heartbeat_polls;
         [
             name.to_string(),
-            format_count(counted.probes),
+            or_dash((probes > 0 || stats.heartbeat_polls == 0).then(|| format_count(probes))),
             percent_text(self.uptime_of(stats).hundredths()),
             percent_text(stats.observed().hundredths()),
             format_count(uptime.outages.len() as u64),
@@ -85,56 +105,122 @@ impl Report {
         ]
     }
 
+    /// Formats a table with the verdict on each group and target that has a goal. The other targets
+    /// of such groups are listed last.
+    fn goal_table(&self) -> String {
+        let mut rows = Vec::new();
+        for group in self.group_goals.keys() {
+            let Some((goal, verdict)) = self.assess_group(group) else { continue };
+            let mut cells = ["-"; 7].map(String::from);
+            cells[0] = format!("{GROUP}{group}");
+            cells[1] = format!("{goal} %");
+            cells[2] = verdict.map_or("-", Verdict::as_str).to_string();
+            rows.push(cells);
+        }
+        let mut exempt = Vec::new();
+        for row in self.rows() {
+            let stats = &row.part.stats;
+            let digits = uptime_digits(self.uptime_of(stats), row.part.goal);
+            let uptime = or_dash(digits.map(|digits| format!("{digits} %")));
+            let observed = percent_text(stats.observed_share().hundredths());
+            let group = row.part.group.as_ref();
+            if let Some(assessment) = self.assess(row) {
+                rows.push([
+                    self.label(row),
+                    format!("{} %", assessment.goal),
+                    assessment.verdict.as_str().to_string(),
+                    uptime,
+                    exact_length_text(assessment.down_ms),
+                    exact_length_text(assessment.allowed_ms),
+                    observed,
+                ]);
+            } else if group.is_some_and(|group| self.group_goals.contains_key(group)) {
+                exempt.push([
+                    self.label(row),
+                    or_dash(None),
+                    "not counted".to_string(),
+                    uptime,
+                    exact_length_text(stats.time.down_ms),
+                    or_dash(None),
+                    observed,
+                ]);
+            }
+        }
+        rows.extend(exempt);
+        following_table(
+            ["GOAL", "WANTED", "VERDICT", "UPTIME", "DOWN", "ALLOWED", "OBSERVED"],
+            rows,
+        )
+    }
+
     /// Formats a table of the time spent in each state, for the targets that were not always up.
     fn time_table(&self) -> String {
         let mut rows = Vec::new();
-        for target in &self.targets {
-            let time = target.all.time;
-            if time.up_ms == time.total_ms() {
+        for row in self.rows() {
+            let stats = &row.part.stats;
+            let time = stats.time;
+            let unobserved_ms = stats.listed_unobserved_ms();
+            if time.down_ms + time.excluded_ms + unobserved_ms == 0 {
                 continue;
             }
             let mut notes = Vec::new();
-            for (cause, ms) in target.unobserved_by_cause() {
-                notes.push(format!("{} {}", cause.description(), exact_length_text(ms)));
+            for (cause, ms) in row.target.unobserved_within(&row.part.existed) {
+                if ms >= LISTED_MIN_MS {
+                    notes.push(format!("{} {}", cause.description(), exact_length_text(ms)));
+                }
             }
-            if target.all.excluded_afterwards_ms > 0 {
-                notes.push(format!(
-                    "{} excluded afterwards",
-                    exact_length_text(target.all.excluded_afterwards_ms)
-                ));
+            if stats.excluded_afterwards_ms > 0 {
+                let length = exact_length_text(stats.excluded_afterwards_ms);
+                notes.push(format!("{length} excluded afterwards"));
             }
             let [up, down, excluded, unobserved] =
-                [time.up_ms, time.down_ms, time.excluded_ms, time.unobserved_ms]
-                    .map(exact_length_text);
-            rows.push([target_label(target), up, down, excluded, unobserved, notes.join(", ")]);
+                [time.up_ms, time.down_ms, time.excluded_ms, unobserved_ms].map(exact_length_text);
+            rows.push([self.label(row), up, down, excluded, unobserved, notes.join(", ")]);
         }
         following_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows)
     }
 
+    /// Lists the count and percentage of failed probes for each target that has any, but no outage.
+    fn failed_probes_table(&self) -> String {
+        let mut rows = Vec::new();
+        for row in self.rows() {
+            let stats = &row.part.stats;
+            let failed = stats.counted.failed();
+            if failed.0 > 0 && stats.uptime.down_ms == 0 && stats.heartbeat_polls == 0 {
+                rows.push([self.row_title(row), format_count(failed.0), share_text(failed)]);
+            }
+        }
+        following_table(["FAILED PROBES", "COUNT", "PART"], rows)
+    }
+
     /// Formats a table of the targets' outages, newest first, or nothing if there are none.
     fn outage_table(&self) -> String {
+        let mut parts: Vec<_> = self.outage_parts().into_iter().flatten().collect();
+        parts.sort_by_key(|part| Reverse(part.from));
         let mut rows = Vec::new();
-        for outage in &self.outages {
-            let mut lasted = length_text(outage.ms);
-            if outage.until.is_none() {
-                lasted += ", ongoing";
-            }
-            let began = self.local(outage.from).to_string();
+        for part in parts {
+            let began = self.local(part.from);
+            let ended = match part.until.map(|until| self.local(until)) {
+                None => "ongoing".to_string(),
+                Some(ended) if ended.date() == began.date() => ended.second(),
+                Some(ended) => ended.to_string(),
+            };
             rows.push([
-                outage.target.to_string(),
-                began,
-                lasted,
-                describe_failure(outage.cause.as_ref()),
+                self.row_title(part.row),
+                began.to_string(),
+                ended,
+                length_text(part.ms),
+                describe_failure(part.outage.cause.as_ref()),
             ]);
         }
-        following_table(["OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
+        following_table(["OUTAGE", "BEGAN", "ENDED", "LASTED", "WHY"], rows)
     }
 
     fn partial_outage_table(&self) -> String {
         let mut rows = Vec::new();
         for outage in self.partial_outages.iter().rev() {
             rows.push([
-                outage.target.to_string(),
+                self.title_cell(&outage.target),
                 outage.agent.to_string(),
                 self.local(outage.span.from).to_string(),
                 length_text(span_ms(outage.span)),
@@ -152,6 +238,7 @@ impl Report {
             let mut notes =
                 vec![if entry.exclude { "excluded" } else { "not excluded" }.to_string()];
             notes.extend(self.describe_late_entry(entry));
+            notes.extend(entry.title.clone());
             notes.extend(entry.comment.clone());
             rows.push([
                 self.local(entry.span.from).to_string(),
@@ -215,6 +302,7 @@ impl Report {
             for (label, value) in self.site_facts(site) {
                 out += &format!("{label}: {}\n", escape(&value));
             }
+            out += &format!("Incidents: {}\n", summarise(&incidents));
             incidents.reverse();
             out += &incident_table(&incidents, zone);
             out += &address_table(site, usize::MAX, zone);
@@ -232,7 +320,7 @@ impl Report {
                 if loss.0 > 0 {
                     let count = format_count(loss.0);
                     rows.push([
-                        target.name.to_string(),
+                        self.title_cell(&target.name),
                         agent.to_string(),
                         count,
                         share_text(loss),
@@ -258,7 +346,7 @@ impl Report {
             }
             for (agent, stats) in &target.agents {
                 rows.push([
-                    target.name.to_string(),
+                    self.title_cell(&target.name),
                     agent.to_string(),
                     percent_text(self.uptime_of(stats).hundredths()),
                     or_dash(stats.uptime.longest_ms().map(length_text)),
@@ -272,23 +360,11 @@ impl Report {
         let mut rows = Vec::new();
         for target in &self.targets {
             if let Some(certificate) = &target.all.certificate {
-                rows.push([target.name.to_string(), short_status(certificate, self.until)]);
+                rows.push([self.title_cell(&target.name), short_status(certificate, self.until)]);
             }
         }
         following_table(["CERTIFICATE", "LEFT"], rows)
     }
-}
-
-/// Lists the count and percentage of failed probes for each target that has any.
-fn failed_probes_table<'r>(targets: impl Iterator<Item = &'r TargetReport>) -> String {
-    let mut rows = Vec::new();
-    for target in targets {
-        let failed = target.all.counted.failed();
-        if failed.0 > 0 {
-            rows.push([target.name.to_string(), format_count(failed.0), share_text(failed)]);
-        }
-    }
-    following_table(["FAILED PROBES", "COUNT", "PART"], rows)
 }
 
 /// Formats a share as a percentage. It is rounded up, so a single affected probe never shows as
@@ -303,10 +379,6 @@ fn stats_table(title: &str, rows: Vec<[String; 11]>) -> String {
         "MAX",
     ];
     following_table(titles, rows)
-}
-
-fn target_label(target: &TargetReport) -> String {
-    if target.removed { format!("{} (removed)", target.name) } else { target.name.to_string() }
 }
 
 /// Formats a duration to the second, or a dash if it is zero.

@@ -4,25 +4,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::account::MaintenanceEntry;
+use super::customer::Audience;
 use super::ledger::UnobservedCause;
-use super::{Report, TargetReport, UnobservedRule};
+use super::part::Row;
+use super::{Report, ReportStats, TargetReport, UnobservedRule};
 use crate::base::text::format_list;
 use crate::base::time_zone::LocalTime;
-use crate::base::units::{format_count, format_duration};
+use crate::base::units::{format_count, format_duration, pluralize};
 use crate::manager::display::line::describe_quality;
 use crate::manager::display::locations::strip_connect_prefix;
-use crate::manager::history::site_incidents::summarise;
 use crate::manager::history::sites::SiteReport;
 use crate::model::maintenance::Span;
+use crate::model::stats::{Ratio, Spans};
 use crate::model::{Failure, Name, Wall};
 
 /// Maximum number of targets listed by name in one table row.
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of agents listed by name in the note on missing results.
 const AGENTS_LISTED_MAX: usize = 20;
-/// Minimum length of an unobserved period that is listed in text and HTML reports. Shorter periods
-/// still count in the totals, and are listed in JSON.
-const LISTED_MIN: Duration = Duration::from_secs(1);
+/// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
+/// totals, and are listed in JSON.
+pub(super) const LISTED_MIN_MS: u64 = 1_000;
+/// Maximum number of different periods that the note on partial coverage lists.
+const COVERAGES_LISTED_MAX: usize = 10;
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
@@ -35,6 +39,28 @@ pub(super) struct UnobservedPeriod<'r> {
 impl Report {
     pub(super) fn local(&self, at: Wall) -> LocalTime<'_> {
         self.request.zone.local(at)
+    }
+
+    /// Returns the title of the target called `name`, or else that name.
+    pub(super) fn title_of<'n>(&'n self, name: &'n str) -> &'n str {
+        self.titles.get(name).map_or(name, String::as_str)
+    }
+
+    /// Returns the title of a row's target, followed by its group if the target has moved.
+    pub(super) fn row_title(&self, row: Row<'_>) -> String {
+        let title = self.title_of(row.target.name.as_str());
+        match &row.part.group {
+            _ if !row.target.has_moved() => title.to_string(),
+            Some(group) => format!("{title} (in {group})"),
+            None => format!("{title} (in no group)"),
+        }
+    }
+
+    /// Returns the sender's name and note, or nothing if the report is for the operator.
+    pub(super) fn sender_lines(&self) -> Vec<String> {
+        let Audience::Customer { sender, note } = &self.audience else { return Vec::new() };
+        let from = sender.as_ref().map(|sender| format!("From {sender}"));
+        from.into_iter().chain((!note.is_empty()).then(|| note.clone())).collect()
     }
 
     /// Describes the report's exact period, including its time zone.
@@ -58,7 +84,6 @@ impl Report {
         facts.extend(
             site.quality.as_ref().and_then(describe_quality).map(|text| ("Line quality", text)),
         );
-        facts.push(("Incidents", summarise(&site.incidents(self.until))));
         facts
     }
 
@@ -104,7 +129,8 @@ impl Report {
             let from = self.local(*from);
             caveats.push(format!("Records of {agent} from before {from} were deleted."));
         }
-        let estimated: u64 = self.targets.iter().map(|target| target.all.counted.estimated).sum();
+        let probed = self.targets.iter().filter(|target| target.all.heartbeat_polls == 0);
+        let estimated: u64 = probed.map(|target| target.all.counted.estimated).sum();
         if estimated > 0 {
             caveats.push(format!(
                 "Probes with estimated times, because the agent's clock was not set: {}",
@@ -114,21 +140,53 @@ impl Report {
         caveats
     }
 
-    /// Returns a sentence that names the targets that were added or removed during the period, or
-    /// `None` if there are none. The sentence warns the reader that their uptime covers only part
-    /// of the period.
-    fn describe_partial_coverage(&self) -> Option<String> {
+    /// Returns sentences that say when the targets were monitored that were added, moved or removed
+    /// during the period, because their uptime covers only that time.
+    fn describe_partial_coverage(&self) -> Vec<String> {
         let period_ms = span_ms(Span { from: self.since, until: self.until });
-        let mut names = Vec::new();
-        for target in &self.targets {
-            if target.all.time.total_ms() < period_ms {
-                names.push(target.name.as_str());
+        let mut rows_by_time: BTreeMap<Vec<Span>, Vec<Row<'_>>> = BTreeMap::new();
+        for row in self.rows() {
+            if row.part.existed.total_ms() + LISTED_MIN_MS <= period_ms {
+                rows_by_time.entry(row.part.existed.iter().collect()).or_default().push(row);
             }
         }
-        if names.is_empty() {
-            return None;
+
+        let mut sentences = Vec::new();
+        for (spans, rows) in rows_by_time.iter().take(COVERAGES_LISTED_MAX) {
+            let targets = if rows.iter().any(|row| row.target.has_moved()) {
+                let titles: Vec<String> = rows.iter().map(|row| self.row_title(*row)).collect();
+                format_list(&titles, TARGETS_LISTED_MAX)
+            } else {
+                self.list_targets(rows.iter().map(|row| row.target.name.as_str()))
+            };
+            let times: Vec<String> = spans.iter().map(|span| self.describe_span(*span)).collect();
+            sentences.push(if times.is_empty() {
+                format!("Not monitored in this period: {targets}.")
+            } else {
+                let times = format_list(&times, COVERAGES_LISTED_MAX);
+                format!("Monitored for only part of this period: {targets}, {times}.")
+            });
         }
-        Some(format!("Monitored for only part of this period: {}.", self.list_targets(names)))
+        let others: usize = rows_by_time.values().skip(COVERAGES_LISTED_MAX).map(Vec::len).sum();
+        if others > 0 {
+            let others = pluralize(others, "more target");
+            sentences.push(format!("Monitored for only part of this period: {others}."));
+        }
+        sentences
+    }
+
+    /// Describes a part of the report's period, as in `from 3 Nov 2026 14:02 CET`. An end that it
+    /// shares with the period is left out.
+    fn describe_span(&self, span: Span) -> String {
+        let [from, until] = [span.from, span.until].map(|at| {
+            let time = self.local(at);
+            format!("{} {}", time.date().in_words(), time.minute())
+        });
+        match (span.from > self.since, span.until < self.until) {
+            (true, true) => format!("from {from} until {until}"),
+            (true, false) => format!("from {from}"),
+            (false, _) => format!("until {until}"),
+        }
     }
 
     /// Returns the periods in which a target's state was unknown, oldest first. Overlapping periods
@@ -140,7 +198,7 @@ impl Report {
                 // Skip short periods before overlapping ones are merged. Otherwise, a target that
                 // was unobserved only briefly would be listed as part of another target's long
                 // period.
-                if span.until.since(span.from) < LISTED_MIN {
+                if span_ms(span) < LISTED_MIN_MS {
                     continue;
                 }
                 let targets = BTreeSet::from([target.name.as_str()]);
@@ -179,7 +237,8 @@ impl Report {
                 return format!("all {count} targets of {group}");
             }
         }
-        format_list(&names, TARGETS_LISTED_MAX)
+        let titles: Vec<&str> = names.iter().map(|name| self.title_of(name)).collect();
+        format_list(&titles, TARGETS_LISTED_MAX)
     }
 
     /// Returns the group whose targets are exactly `names`.
@@ -203,15 +262,35 @@ impl Report {
     }
 }
 
+impl ReportStats {
+    /// Returns the observed share of the time that was not excluded.
+    pub(super) fn observed_share(&self) -> Ratio {
+        let observed_ms = self.time.up_ms + self.time.down_ms;
+        Ratio(observed_ms, observed_ms + self.listed_unobserved_ms())
+    }
+
+    /// Returns the unobserved time, or zero if it is too short to mention.
+    pub(super) fn listed_unobserved_ms(&self) -> u64 {
+        if self.time.unobserved_ms < LISTED_MIN_MS { 0 } else { self.time.unobserved_ms }
+    }
+}
+
 impl TargetReport {
-    /// Returns how many milliseconds the target went unobserved, broken down by cause. Causes that
-    /// never occurred are omitted.
-    pub(super) fn unobserved_by_cause(&self) -> BTreeMap<UnobservedCause, u64> {
+    /// Returns how many milliseconds the target went unobserved within `periods`, broken down by
+    /// cause. Causes that never occurred are omitted.
+    pub(super) fn unobserved_within(&self, periods: &Spans) -> BTreeMap<UnobservedCause, u64> {
         let mut totals = BTreeMap::new();
         for (span, cause) in self.ledger.unobserved() {
-            *totals.entry(cause).or_default() += span_ms(span);
+            for span in periods.within(span) {
+                *totals.entry(cause).or_default() += span_ms(span);
+            }
         }
         totals
+    }
+
+    #[cfg(test)]
+    pub(super) fn unobserved_by_cause(&self) -> BTreeMap<UnobservedCause, u64> {
+        self.unobserved_within(&self.existed)
     }
 }
 

@@ -16,6 +16,7 @@ use crate::base::text::truncate;
 use crate::base::units::{AddressFilter, HostPort};
 use crate::manager::board::BoardView;
 use crate::manager::command::export;
+use crate::manager::command::report::requested_report as command_report;
 use crate::manager::history::report::{self, Format, ReportRequest};
 use crate::manager::silences::select_past;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch, name};
@@ -36,6 +37,8 @@ const CUSTOMERS: [&str; 2] = ["quince", "walnut"];
 /// Marks what only the operator and a customer's own receivers may see, such as addresses.
 const INTERNAL: &str = "backstage";
 const SECRET: &str = "hushhush";
+/// The comment of a window that is sometimes for both customers, and sometimes for the first alone.
+const SHARED_COMMENT: &str = "also for walnut-backstage";
 /// The start of the addresses of targets that are named after their address. Nothing connects to them.
 const NUMBERED: &str = "203.0.113.";
 /// The start of the addresses of the agents' lines.
@@ -151,7 +154,7 @@ impl Extras {
     fn find() -> Extras {
         let with_target = |section: &str| format!(r#"{{"targets":["t h:1"],"{section}":[#]}}"#);
         let target = format!(
-            r#""name":"t","address":"h:1","group":"g","tags":[],"was":"u","agents":["local"],"script":{SCRIPT}"#
+            r#""name":"t","title":"t","address":"h:1","group":"g","tags":[],"was":"u","agents":["local"],"script":{SCRIPT}"#
         );
         let alert = r#""name":"a","webhook":"http://h/","body":"json","targets":["t"]"#;
         Extras {
@@ -166,7 +169,7 @@ impl Extras {
             target: marked_keys::<FleetTarget>(r#"{"local":true,"targets":[#]}"#, &target),
             window: marked_keys::<Maintenance>(
                 &with_target("maintenance"),
-                &format!(r#""targets":["t"],{WINDOW}"#),
+                &format!(r#""targets":["t"],"title":"t",{WINDOW}"#),
             ),
             alert: marked_keys::<AlertRule>(&with_target("alerts"), alert),
             export: marked_keys::<ExportRule>(
@@ -202,6 +205,8 @@ struct World<'w> {
     echoes: &'w Echoes,
     devices: Vec<Device>,
     agents: Vec<Prober>,
+    /// How many of the customers the shared maintenance window lists.
+    sharing: usize,
     /// Every name that each customer's devices have had.
     names: [Vec<String>; 2],
     /// Everything that each audience was given.
@@ -219,6 +224,15 @@ fn token_of(holder: &str) -> String {
 /// Returns the name of a customer's agent or, for any other index, of the one that they share.
 fn agent_of(customer: usize) -> String {
     format!("{}-{INTERNAL}", CUSTOMERS.get(customer).unwrap_or(&"hub"))
+}
+
+/// Removes the name of the holder's own site, which a report may show.
+fn without_own_site(report: &str, holder: &str) -> String {
+    let name = format!("{holder}-{INTERNAL}");
+    // Other markers continue with a dash.
+    ["<", "\"", " ", "\n"]
+        .into_iter()
+        .fold(report.to_string(), |text, next| text.replace(&format!("{name}{next}"), next))
 }
 
 /// Returns the records in which agent number `index` describes its line.
@@ -273,6 +287,7 @@ impl<'w> World<'w> {
             echoes,
             devices: Vec::new(),
             agents,
+            sharing: 2,
             names,
             outputs: BTreeMap::new(),
         };
@@ -332,7 +347,11 @@ impl<'w> World<'w> {
                     r#""name":"{customer}","title":"{customer} Ltd","token_file":"{customer}","agents":["{own}","{hub}"]{group}"#
                 ),
             );
-            add("maintenance", customer, format!("{targets},{WINDOW}{window}"));
+            add(
+                "maintenance",
+                customer,
+                format!(r#"{targets},"title":"{customer} works",{WINDOW}{window}"#),
+            );
             add(
                 "export",
                 customer,
@@ -351,18 +370,19 @@ impl<'w> World<'w> {
                 );
             }
         }
-        let both = format!(r#"["group:{}","group:{}"]"#, CUSTOMERS[0], CUSTOMERS[1]);
+        let sharing = CUSTOMERS[..self.sharing].iter().map(|customer| format!("group:{customer}"));
+        let sharing: Vec<String> = sharing.collect();
         add(
             "maintenance",
             CUSTOMERS[1],
             format!(
-                r#""targets":{both},"from":"2026-11-24T20:05Z","to":"2026-11-24T20:06Z"{window}"#
+                r#""targets":{sharing:?},"from":"2026-11-24T20:05Z","to":"2026-11-24T20:06Z","comment":"{SHARED_COMMENT}""#
             ),
         );
         for Device { customer, name, was, host, port, is_shared, .. } in &self.devices {
             let customer = CUSTOMERS[*customer];
             let mut members = format!(
-                r#""name":"{name}","address":"{host}:{port}","group":"{customer}","tags":["{customer}-tag"],"script":{SCRIPT}{target}"#
+                r#""name":"{name}","title":"{customer}-device","address":"{host}:{port}","group":"{customer}","tags":["{customer}-tag"],"script":{SCRIPT}{target}"#
             );
             if let Some(was) = was {
                 members += &format!(r#","was":"{was}""#);
@@ -390,6 +410,7 @@ impl<'w> World<'w> {
     fn edit(&mut self) {
         let index = 2 + below(self.devices.len() - 2);
         let customer = self.devices[index].customer;
+        self.sharing = 1 + index % 2;
         match below(6) {
             0 => self.add_device(below(2)),
             1 if self.devices.len() > 4 => drop(self.devices.remove(index)),
@@ -551,6 +572,8 @@ impl<'w> World<'w> {
                     // Badges and errors repeat the name that the client sent.
                     let repeats_name = !name.is_empty() && !body.contains("<footer>");
                     let body = if repeats_name { body.replace(name, "") } else { body };
+                    let is_report = *route == "/report";
+                    let body = if is_report { without_own_site(&body, holder) } else { body };
                     self.record_output(format!("{holder} web"), &body);
                 }
             }
@@ -563,11 +586,22 @@ impl<'w> World<'w> {
         let fleet = core.fleet();
         let period = Span { from: NOW, until: core.now() };
         for (index, customer) in CUSTOMERS.into_iter().enumerate() {
-            let selection = select_past(&[format!("group:{customer}")], &fleet).unwrap();
+            let pattern = format!("group:{customer}");
+            let selection = select_past(&[pattern.clone()], &fleet).unwrap();
             let request = ReportRequest::new(period, period.until, fleet.zone_of(None));
             let report = report::build(core.data(), &fleet, request, &selection).unwrap();
             for format in Format::ALL {
-                self.record_output(format!("{customer} report"), &report.render(format));
+                // These are for the operator, who may read the comments of all windows.
+                let text = report.render(format).replace(SHARED_COMMENT, "");
+                self.record_output(format!("{customer} report"), &text);
+            }
+            // The first two devices never move, so their names select one customer.
+            for pattern in [pattern, self.devices[index].name.clone()] {
+                let request = ReportRequest::new(period, period.until, fleet.zone_of(None));
+                let document =
+                    command_report(core.data(), &fleet, &[pattern], request, Format::Html);
+                let text = without_own_site(&document.unwrap().render(Format::Html), customer);
+                self.record_output(format!("{customer} document"), &text);
             }
             let mut records = Vec::new();
             export::write_records(core.data(), &fleet, &selection, period, &mut records).unwrap();
@@ -600,7 +634,7 @@ fn forbidden_markers(holder: &str, channel: &str) -> Vec<&'static str> {
         "public" => vec![CUSTOMERS[1], NUMBERED],
         _ => CUSTOMERS.into_iter().filter(|customer| *customer != holder).collect(),
     };
-    if channel == "web" && holder != "operator" {
+    if matches!(channel, "web" | "document") && holder != "operator" {
         markers.extend([INTERNAL, LINE]);
     }
     if channel != "agent" {
@@ -633,7 +667,7 @@ fn no_marker_reaches_another_audience() {
             }
         }
 
-        assert_eq!(world.outputs.len(), 15, "{:?}", world.outputs.keys());
+        assert_eq!(world.outputs.len(), 17, "{:?}", world.outputs.keys());
         for (audience, output) in &world.outputs {
             let (holder, channel) = audience.split_once(' ').unwrap();
             let own = if holder == CUSTOMERS[1] { holder } else { CUSTOMERS[0] };

@@ -4,6 +4,7 @@ mod agree;
 mod canary;
 mod golden;
 mod many;
+mod paging;
 mod scenes;
 mod sites;
 

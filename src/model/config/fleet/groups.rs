@@ -16,7 +16,7 @@ use crate::base::time_zone::Zone;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
-use crate::model::maintenance::{GROUP, Maintenance, Pattern, TargetAndGroup, any_matches};
+use crate::model::maintenance::{GROUP, Pattern, TargetAndGroup, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Goal, Name};
 
@@ -71,6 +71,16 @@ pub struct Selection {
     /// The patterns from which the selection was built, or an empty list if the whole fleet is
     /// selected. They are kept so that they can also be matched against historical data.
     patterns: Vec<Pattern>,
+    membership: Membership,
+}
+
+/// Which parts of the selected targets' histories a [`Selection`] includes.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+enum Membership {
+    #[default]
+    Any,
+    /// Only the time in this group, or in no group.
+    Only(Option<Name>),
 }
 
 impl Selection {
@@ -84,16 +94,27 @@ impl Selection {
             excluded_agents: HashSet::new(),
             allowed_agents: Some(HashSet::new()),
             patterns: vec![pattern],
+            membership: Membership::Any,
         }
     }
 
-    /// Returns whether the selection was built from one or more group patterns and nothing else.
+    /// Limits queries about the past to the time that each target spent in `group`, or in no group
+    /// if that is `None`.
+    pub(crate) fn within(self, group: Option<&Name>) -> Selection {
+        Selection { membership: Membership::Only(group.cloned()), ..self }
+    }
+
+    /// Returns whether the selection covers certain groups and nothing else.
     pub(crate) fn has_only_groups(&self) -> bool {
-        !self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group)
+        matches!(self.membership, Membership::Only(Some(_)))
+            || (!self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group))
     }
 
     /// Returns whether a target with this name and group is selected.
     pub(crate) fn matches(&self, target: TargetAndGroup<'_>) -> bool {
+        if matches!(&self.membership, Membership::Only(group) if group.as_ref() != target.1) {
+            return false;
+        }
         self.patterns.is_empty() || any_matches(&self.patterns, target)
     }
 
@@ -154,25 +175,6 @@ impl Selection {
         targets: impl IntoIterator<Item = &'n Name>,
     ) -> Vec<&'n str> {
         list_selected(targets, |name| self.has_target(name))
-    }
-
-    /// Returns whether the comment of a maintenance window concerns only this selection. It doesn't
-    /// if the window lists, or the comment mentions, a target or an agent outside the selection. A
-    /// window for `*` concerns everybody.
-    pub(crate) fn may_read_comment(&self, window: &Maintenance, fleet: &Fleet) -> bool {
-        if self.patterns.is_empty() {
-            return true;
-        }
-        let is_for_everybody = window.targets.contains(&Pattern::any());
-        let mentioned: HashSet<Name> =
-            Name::mentioned_in(window.comment.as_deref().unwrap_or_default()).collect();
-        let mut others =
-            fleet.targets.iter().filter(|target| !self.matches(target.name_and_group()));
-        let is_about_others = others.any(|target| {
-            mentioned.contains(&target.name)
-                || (!is_for_everybody && any_matches(&window.targets, target.name_and_group()))
-        });
-        !is_about_others && !mentioned.iter().any(|name| self.excludes_agent(name))
     }
 }
 
@@ -238,6 +240,7 @@ impl Fleet {
             excluded_agents,
             allowed_agents: groups_have_own_agents.then_some(selected_agents),
             patterns: patterns.to_vec(),
+            membership: Membership::Any,
         }
     }
 
@@ -358,29 +361,6 @@ mod tests {
         "targets": [{"name":"c3-nas","address":"h:1","group":"c3"}, {"name":"c7-nas","address":"h:1","group":"c7"},
                     {"name":"c7-web","address":"h:2","group":"c7","agents":["c7","hq","c3"]},
                     {"name":"shop","address":"h:3","group":"own"}, "erp h:4"]}"#;
-
-    #[test]
-    fn a_comment_is_withheld_if_it_may_be_about_another_group() {
-        for (targets, comment, expected) in [
-            (r#""group:c7""#, "new disk for c7-nas", true),
-            (r#""*""#, "the hoster is moving", true),
-            (r#""group:c7""#, "after c3-nas.", false),
-            (r#""*""#, "reboot of c3", false),
-            (r#""c7-nas","c3-nas""#, "new disks", false),
-        ] {
-            let window = format!(
-                r#"{{"targets":[{targets}],"weekly":"Sun 02:00-04:00","comment":"{comment}"}}"#
-            );
-            let text = FLEET.replacen('{', &format!(r#"{{"maintenance":[{window}],"#), 1);
-            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-            let may_read = ["group:c7", "*"].map(|pattern| {
-                fleet
-                    .select(&[pattern.parse().unwrap()])
-                    .may_read_comment(&fleet.maintenance[0], &fleet)
-            });
-            assert_eq!(may_read, [expected, true], "{comment}");
-        }
-    }
 
     #[test]
     fn whoever_asks_for_a_group_hears_of_nobody_else() {

@@ -1,23 +1,29 @@
 //! The sites in the HTML report: a table of all of them, and a section for each site at which
 //! something happened, which can be attached to a ticket for its internet provider.
 
-use super::{dash, length_html, length_or, percent_html, section};
+use super::list::{Columns, ENTRIES_MAX, Entry, tally};
+use super::{dash, intro, length_or, percent_html, section, table};
 use crate::base::html::{Html, element, html};
 use crate::base::units::{format_count, format_latency, millis};
 use crate::manager::display::line::describe_loss;
+use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::Report;
+use crate::manager::history::report::customer::Audience;
+use crate::manager::history::report::wording::LISTED_MIN_MS;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 
 impl Report {
-    /// Formats the sections about sites, or nothing if no site had an incident or a measured line.
+    /// Formats the sections about sites. The operator's report leaves out those that had neither an
+    /// incident nor a measured line.
     pub(super) fn sites_html(&self) -> Html {
         let mut rows = Html::default();
         let mut sections = Html::default();
         for site in &self.sites {
-            let incidents = site.incidents(self.until);
+            let mut incidents = site.incidents(self.until);
+            incidents.retain(|incident| millis(incident.length) >= LISTED_MIN_MS);
             let is_measured = site.quality.is_some_and(|quality| quality.latency().is_some());
-            if is_measured || !incidents.is_empty() {
+            if is_measured || !incidents.is_empty() || self.audience != Audience::Operator {
                 rows += site_row(site, &incidents);
             }
             if !incidents.is_empty() {
@@ -37,62 +43,101 @@ impl Report {
             "Latency",
             "Packet loss",
         ];
-        section("Sites", table("sites", &titles, rows)) + sections
+        let text =
+            "A site is down while its internet line, its local network or its monitoring is.";
+        section("Sites", intro(text) + table("sites", &titles, rows)) + sections
     }
 
     fn site_html(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
+        let entries: Vec<Entry<'_>> =
+            incidents.iter().map(|one| self.incident_entry(one)).collect();
         let mut facts = Html::default();
         for (label, value) in self.site_facts(site) {
             facts += element("dt", label) + element("dd", value);
         }
+        facts += element("dt", "Incidents") + element("dd", tally(&entries, usize::MAX));
 
-        let mut rows = Html::default();
-        for incident in incidents {
-            let end = incident.until.map_or(html!("ongoing"), |until| self.time_html(until));
-            let path = incident.describe_path().map(|path| html!("<br><i>{}</i>", path));
-            let what = Html::text(incident.describe()) + path.unwrap_or_default();
-            rows += row([
-                self.time_html(incident.from),
-                end,
-                length_html(millis(incident.length)),
-                what,
-            ]);
-        }
-        let mut content = element("dl class=\"facts\"", facts)
-            + table("line", &["Start", "End", "Length", "What happened"], rows);
-
-        let changes = site.address_changes();
-        if changes.len() > 1 {
-            let mut rows = Html::default();
-            for change in changes {
-                let [public, provider] =
-                    [change.public, change.provider].map(address_text).map(Html::text);
-                rows += row([self.time_html(change.at), public, provider]);
-            }
-            content +=
-                table("line changes", &["Since", "Public address", "Provider's router"], rows);
-        }
+        let columns = Columns { noun: "incident", targets: None, details: "What happened" };
+        let content = element("dl class=\"facts\"", facts)
+            + self.list_html(&columns, entries)
+            + self.address_changes_html(site);
         section(&format!("Site {}", site.name), content)
+    }
+
+    fn incident_entry(&self, incident: &SiteIncident<'_>) -> Entry<'static> {
+        let label = match self.audience {
+            Audience::Operator => incident.kind.label(),
+            Audience::Customer { .. } => plain_label(incident.kind),
+        };
+        let path = incident.describe_path().map(|path| html!("<br><i>{}</i>", path));
+        Entry {
+            from: incident.from,
+            until: incident.until,
+            ms: millis(incident.length),
+            names: Vec::new(),
+            targets: Html::default(),
+            kind: label.to_string(),
+            details: Html::text(incident.describe_as(label)) + path.unwrap_or_default(),
+        }
+    }
+
+    /// Formats the table of a site's addresses, or nothing if they never changed. A long table has
+    /// only the last change of each day.
+    fn address_changes_html(&self, site: &SiteReport) -> Html {
+        let changes = site.address_changes();
+        if changes.len() < 2 {
+            return Html::default();
+        }
+        let is_long = changes.len() > ENTRIES_MAX;
+        let days =
+            changes.chunk_by(|a, b| is_long && self.local(a.at).date() == self.local(b.at).date());
+        let mut rows = Html::default();
+        for day in days {
+            let [earlier @ .., last] = day else { continue };
+            let mut since = self.time_html(last.at);
+            if !earlier.is_empty() {
+                since += html!("<br><i>the last of {} changes that day</i>", day.len());
+            }
+            let [public, provider] = [last.public, last.provider].map(address_text);
+            rows += html!("<tr><td>{}</td><td>{}</td><td>{}</td></tr>\n", since, public, provider);
+        }
+        table("changes", &["Since", "Public address", "Provider's router"], rows)
+    }
+}
+
+/// Names an incident for a reader who doesn't know what an agent is.
+fn plain_label(kind: IncidentKind) -> &'static str {
+    match kind {
+        IncidentKind::Outage(outage) => match outage.cause {
+            SiteCause::Host => "monitoring device off",
+            SiteCause::Agent => "monitoring not running",
+            SiteCause::Lan => "local network down",
+            SiteCause::Line => "internet line down",
+            SiteCause::Unknown => "no contact with the site",
+        },
+        IncidentKind::Degraded(_) => "internet line unstable",
+        IncidentKind::Backup => kind.label(),
     }
 }
 
 fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
     let mut degraded_ms = 0;
     let mut backup_ms = 0;
+    let mut outages = 0;
     for incident in incidents {
         match incident.kind {
             IncidentKind::Degraded(_) => degraded_ms += millis(incident.length),
             IncidentKind::Backup => backup_ms += millis(incident.length),
-            IncidentKind::Outage(_) => {}
+            IncidentKind::Outage(_) => outages += 1,
         }
     }
-    let outages = match site.outages.len() {
+    let outages = match outages {
         0 => dash(),
-        count => Html::text(format_count(count as u64)),
+        count => Html::text(format_count(count)),
     };
     let latency = site.quality.and_then(|quality| quality.latency());
     let cells = [
-        percent_html(site.uptime.share()),
+        percent_html(site.uptime.share(), None),
         outages,
         length_or(site.uptime.down_ms, dash()),
         length_or(degraded_ms, dash()),
@@ -102,18 +147,4 @@ fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
     ];
     let cells: Html = cells.into_iter().map(|cell| element("td", cell)).collect();
     html!("<tr><th scope=\"row\">{}</th>{}</tr>\n", site.name, cells)
-}
-
-fn row<const N: usize>(cells: [Html; N]) -> Html {
-    html!("<tr>{}</tr>\n", cells.into_iter().map(|cell| element("td", cell)).collect::<Html>())
-}
-
-fn table(class: &str, titles: &[&str], rows: Html) -> Html {
-    let head: Html = titles.iter().map(|title| element("th", title)).collect();
-    html!(
-        "<table class=\"{}\"><thead><tr>{}</tr></thead><tbody>\n{}</tbody></table>",
-        class,
-        head,
-        rows
-    )
 }

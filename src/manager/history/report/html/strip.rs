@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use crate::base::html::{Html, html};
 use crate::base::time_zone::Date;
 use crate::base::units::pluralize;
-use crate::manager::history::report::ledger::{Ledger, TimeTotals};
+use crate::manager::history::report::ledger::TimeTotals;
+use crate::manager::history::report::part::Row;
 use crate::manager::history::report::{Report, UnobservedRule};
 use crate::model::maintenance::Span;
 
@@ -142,10 +143,10 @@ impl Calendar {
 
     /// Draws a target's daily uptime bars. All bars of one kind share a single SVG path, whose dash
     /// pattern creates the gaps between days.
-    pub fn strip(&self, ledger: &Ledger) -> Html {
+    pub fn strip(&self, row: Row<'_>) -> Html {
         let mut paths = BTreeMap::<Bar, String>::new();
         let mut failed_days = 0;
-        let days = self.days.iter().map(|(_, span)| Bar::for_day(ledger.totals(*span), self.rule));
+        let days = self.days.iter().map(|(_, span)| Bar::for_day(row.totals(*span), self.rule));
         let mut x = 0;
         for run in days.collect::<Vec<_>>().chunk_by(|a, b| a == b) {
             let width = run.len() * PITCH;

@@ -175,7 +175,7 @@ fn a_report_is_not_final_until_the_agent_has_delivered() {
     let causes = report.targets[1].unobserved_by_cause();
     assert_eq!(causes.keys().map(|cause| cause.as_str()).collect::<Vec<_>>(), ["pending"]);
 
-    let hidden = report.without_private_details();
+    let hidden = report.for_customer(&site_fleet(&["attic"], ""), &Selection::default());
     assert_eq!(hidden.describe_finality(), "Not final: some results are still to be delivered.");
     // The agent's return, long after the period, settles what happened.
     let report = report_on_script(&format!("uuuuuuuuuu{}u", "h".repeat(300)), 290);

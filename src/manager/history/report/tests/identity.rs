@@ -107,7 +107,8 @@ fn a_report_names_the_targets_that_it_covers_only_in_part() {
     assert_eq!(whole.caveats(), [""; 0]);
     let moved = edited(&[(2_000, "web w:80 acme"), (800, "web w:80 bolt")]);
     let part = finished_report(&moved, "bolt");
-    assert_eq!(part.caveats(), ["Monitored for only part of this period: web."]);
+    let expected = "Monitored for only part of this period: web, from 24 Nov 2026 19:47 UTC.";
+    assert_eq!(part.caveats(), [expected]);
 }
 
 #[test]

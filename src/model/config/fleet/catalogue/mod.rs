@@ -456,6 +456,17 @@ impl Catalogue {
         Spans::new(spans)
     }
 
+    /// Returns whether `agent` was in several groups at once at any time during `period`.
+    pub(crate) fn is_shared(&self, agent: &Name, period: Span) -> bool {
+        let mut spans = Vec::new();
+        for members in self.groups.values() {
+            let with_agent = eras(Some(members)).filter(|(_, agents)| agents.contains(agent));
+            spans.extend(with_agent.filter_map(|(era, _)| era.overlap(period)));
+        }
+        spans.sort_unstable();
+        spans.windows(2).any(|pair| pair[1].from < pair[0].until)
+    }
+
     fn is_in_any_group(&self, agent: &Name, period: Span) -> bool {
         self.groups.keys().any(|group| self.members(group, period).any(|member| member == agent))
     }

@@ -1,0 +1,103 @@
+//! Reduces a report to what a customer may see.
+//!
+//! The command and the web server both render the customer's document from this value, so the two
+//! are the same, and no renderer has to know what is private.
+
+use std::collections::HashMap;
+
+use super::{Report, TargetReport};
+use crate::manager::history::sites::SiteReport;
+use crate::manager::history::window::Outage;
+use crate::model::config::{Fleet, Selection};
+use crate::model::maintenance::{Pattern, Span};
+use crate::model::wording::Reason;
+use crate::model::{Failure, Name};
+
+/// Who reads a report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Audience {
+    Operator,
+    /// `sender` and `note` are the title and the note of the operator's status page.
+    Customer {
+        sender: Option<String>,
+        note: String,
+    },
+}
+
+/// Returns what a customer's document for `patterns` covers, or `None` if they select neither
+/// groups nor targets of a single group.
+pub(crate) fn customer_selection(fleet: &Fleet, patterns: &[Pattern]) -> Option<Selection> {
+    if !patterns.is_empty() && patterns.iter().all(Pattern::is_group) {
+        return Some(fleet.select(patterns));
+    }
+    // A target that is selected by name may have been with another customer before.
+    let group = fleet.sole_group(patterns)?;
+    Some(fleet.select(patterns).within(Some(group)))
+}
+
+impl Report {
+    /// Removes comments, addresses, text from servers, certificates, and all sites but the
+    /// customer's own. `selection` is the one that the report was built for.
+    ///
+    /// Every field is listed, so that a new one can't be passed on by accident.
+    pub(crate) fn for_customer(mut self, fleet: &Fleet, selection: &Selection) -> Report {
+        let catalogue = fleet.catalogue();
+        let period = Span { from: self.since, until: self.until };
+
+        for target in &mut self.targets {
+            target.agents.clear();
+            target.all.certificate = None;
+            for part in &mut target.parts {
+                part.stats.certificate = None;
+            }
+        }
+        for (_, total) in self.groups.iter_mut().chain(&mut self.tags) {
+            total.certificate = None;
+        }
+        let targets: HashMap<&Name, &TargetReport> =
+            self.targets.iter().map(|target| (&target.name, target)).collect();
+        for outage in &mut self.outages {
+            let known = catalogue.get(&targets[&outage.target].label);
+            let is_job = known.is_some_and(|known| !known.used_network_at(outage.from));
+            let cause = outage.cause.as_ref().map(|cause| in_plain_words(cause, is_job));
+            *outage = Outage { cause, ..outage.anonymous(&outage.target) };
+        }
+        for entry in &mut self.maintenance {
+            entry.comment = None;
+        }
+        // An agent that serves several groups at once is at the operator's site, for all we know.
+        self.sites.retain(|site| {
+            catalogue.was_member(selection, &site.name, period)
+                && !catalogue.is_shared(&site.name, period)
+        });
+
+        Report {
+            request: self.request,
+            audience: Audience::Customer {
+                sender: fleet.page.title.clone(),
+                note: fleet.page.note.clone(),
+            },
+            since: self.since,
+            until: self.until,
+            targets: self.targets,
+            titles: self.titles,
+            groups: self.groups,
+            group_goals: self.group_goals,
+            tags: self.tags,
+            outages: self.outages,
+            sites: self.sites.into_iter().map(SiteReport::without_addresses).collect(),
+            deleted: Vec::new(),
+            partial_outages: Vec::new(),
+            maintenance: self.maintenance,
+            has_missing_results: self.has_missing_results,
+            pending: Vec::new(),
+        }
+    }
+}
+
+/// Replaces the message of `failure`, which may have addresses and text from a server.
+fn in_plain_words(failure: &Failure, is_job: bool) -> Failure {
+    let Failure { why, ref text } = *failure;
+    let reason = if is_job { Reason::of_heartbeat(why) } else { Reason::of_probe(why, text) };
+    Failure { why, text: reason.for_customer().to_string() }
+}

@@ -1,0 +1,132 @@
+//! Decides whether targets and groups met their uptime goals.
+
+use super::Report;
+use super::part::Row;
+use super::wording::LISTED_MIN_MS;
+use crate::model::stats::Ratio;
+use crate::model::{Goal, Name};
+
+const MILLION: u128 = 1_000_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Met,
+    Missed,
+    /// Results are pending or lost, or the target was never observed.
+    Undecided,
+}
+
+impl Verdict {
+    /// Returns the verdict on a set of targets, which meets its goal only if each of them does.
+    pub fn of_all(verdicts: impl IntoIterator<Item = Verdict>) -> Option<Verdict> {
+        verdicts.into_iter().reduce(|a, b| match (a, b) {
+            (Verdict::Undecided, _) | (_, Verdict::Undecided) => Verdict::Undecided,
+            (Verdict::Met, Verdict::Met) => Verdict::Met,
+            _ => Verdict::Missed,
+        })
+    }
+
+    pub fn is_met(self) -> Option<bool> {
+        (self != Verdict::Undecided).then_some(self == Verdict::Met)
+    }
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Verdict::Met => "met",
+            Verdict::Missed => "missed",
+            Verdict::Undecided => "undecided",
+        }
+    }
+}
+
+/// How one target did against its goal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Assessment {
+    pub goal: Goal,
+    pub verdict: Verdict,
+    /// The time that counts against the goal. It includes unobserved time if the request says so.
+    pub down_ms: u64,
+    /// The most downtime that would meet the goal.
+    pub allowed_ms: u64,
+}
+
+impl Assessment {
+    fn new(goal: Goal, Ratio(up_ms, counted_ms): Ratio) -> Assessment {
+        let allowed = u128::from(counted_ms) * (MILLION - u128::from(goal.millionths())) / MILLION;
+        // The quotient is at most `counted_ms`, so the cast is lossless.
+        let allowed_ms = allowed as u64;
+        let down_ms = counted_ms - up_ms;
+        let verdict = if down_ms <= allowed_ms { Verdict::Met } else { Verdict::Missed };
+        Assessment { goal, verdict, down_ms, allowed_ms }
+    }
+}
+
+impl Report {
+    /// Returns `None` if the row has no goal.
+    pub(super) fn assess(&self, row: Row<'_>) -> Option<Assessment> {
+        let stats = &row.part.stats;
+        let uptime = self.uptime_of(stats);
+        let mut assessment = Assessment::new(row.part.goal?, uptime);
+        let is_unobserved = uptime.1 == 0 && stats.time.unobserved_ms >= LISTED_MIN_MS;
+        if is_unobserved || !self.is_final() {
+            assessment.verdict = Verdict::Undecided;
+        }
+        Some(assessment)
+    }
+
+    /// Returns a group's goal and its verdict, or `None` if it has no goal. The verdict is missing
+    /// if all of the group's targets are exempt.
+    pub(super) fn assess_group(&self, group: &Name) -> Option<(Goal, Option<Verdict>)> {
+        let goal = *self.group_goals.get(group)?;
+        let rows = self.rows().filter(|row| row.part.group.as_ref() == Some(group));
+        Some((goal, Verdict::of_all(rows.filter_map(|row| Some(self.assess(row)?.verdict)))))
+    }
+}
+
+/// Formats an uptime as a percentage without the sign. It is truncated, and has as many decimals as
+/// `goal` but at least two, so that it is below the goal only if the goal was missed.
+pub(super) fn uptime_digits(Ratio(up_ms, total_ms): Ratio, goal: Option<Goal>) -> Option<String> {
+    let goal = goal.map(|goal| goal.to_string()).unwrap_or_default();
+    let decimals = goal.split_once('.').map_or(0, |(_, decimals)| decimals.len()).max(2);
+    let scale = 10u128.pow(decimals as u32);
+    let scaled = (u128::from(up_ms) * 100 * scale).checked_div(total_ms.into())?;
+    Some(format!("{}.{:0decimals$}", scaled / scale, scaled % scale))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Verdict::{Met, Missed, Undecided};
+    use super::*;
+
+    const MONTH_MS: u64 = 30 * 86_400_000;
+
+    #[test]
+    fn a_goal_is_met_up_to_the_last_millisecond_that_it_allows() {
+        for (goal, down_ms, allowed_ms, verdict, shown) in [
+            ("99.9", 2_592_000, 2_592_000, Met, "99.90"),
+            ("99.9", 2_592_001, 2_592_000, Missed, "99.89"),
+            ("99.995", 129_600, 129_600, Met, "99.995"),
+            ("99.995", 129_601, 129_600, Missed, "99.994"),
+            ("100", 0, 0, Met, "100.00"),
+            ("100", 1, 0, Missed, "99.99"),
+        ] {
+            let goal: Goal = goal.parse().unwrap();
+            let uptime = Ratio(MONTH_MS - down_ms, MONTH_MS);
+            let expected = Assessment { goal, verdict, down_ms, allowed_ms };
+            assert_eq!(Assessment::new(goal, uptime), expected);
+            assert_eq!(uptime_digits(uptime, Some(goal)).unwrap(), shown);
+        }
+    }
+
+    #[test]
+    fn a_group_meets_its_goal_only_if_each_target_does() {
+        for (verdicts, expected) in [
+            (&[][..], None),
+            (&[Met, Met], Some(Met)),
+            (&[Met, Missed, Met], Some(Missed)),
+            (&[Missed, Undecided, Met], Some(Undecided)),
+        ] {
+            assert_eq!(Verdict::of_all(verdicts.iter().copied()), expected);
+        }
+    }
+}

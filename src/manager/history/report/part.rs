@@ -1,0 +1,145 @@
+//! Divides a target's figures among the groups that it belonged to, so that a device that moved is
+//! charged to each customer for its time there.
+
+use std::collections::HashMap;
+
+use super::account::Accountant;
+use super::ledger::TimeTotals;
+use super::{ProbeCounts, Report, ReportStats, TargetReport, statistics};
+use crate::manager::history::window::{HistoryWindow, Outage};
+use crate::model::config::{CatalogueTarget, Selection};
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::{Goal, Name, TargetGoal, Wall};
+
+/// A target's figures for the time in which it belonged to one group, or to none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct TargetPart {
+    pub group: Option<Name>,
+    pub tags: Vec<Name>,
+    pub existed: Spans,
+    pub stats: ReportStats,
+    /// The goal that counts for the period, or `None` if the target has none or is exempt.
+    pub goal: Option<Goal>,
+}
+
+/// A part together with its target: one row of a table.
+#[derive(Clone, Copy)]
+pub(super) struct Row<'r> {
+    pub target: &'r TargetReport,
+    pub part: &'r TargetPart,
+}
+
+/// The share of an outage that falls to one group.
+pub(super) struct OutagePart<'r> {
+    pub outage: &'r Outage,
+    pub row: Row<'r>,
+    pub from: Wall,
+    /// `None` if the outage was ongoing at the end of the period.
+    pub until: Option<Wall>,
+    pub ms: u64,
+}
+
+/// Returns the parts of `target`. There is at least one, and the last is in `target.group`.
+pub(super) fn split(
+    history: &HistoryWindow<ProbeCounts>,
+    accountant: &Accountant<'_>,
+    known: &CatalogueTarget,
+    target: &TargetReport,
+) -> Vec<TargetPart> {
+    let mut groups = Vec::new();
+    for (span, group) in known.groups() {
+        let is_former = group != target.group.as_ref() && !groups.contains(&group);
+        if is_former && target.existed.within(span).next().is_some() {
+            groups.push(group);
+        }
+    }
+    groups.push(target.group.as_ref());
+
+    let catalogue = &history.scope.catalogue;
+    let window = history.scope.window;
+    let mut parts = Vec::new();
+    for &group in &groups {
+        let (existed, stats) = if groups.len() == 1 {
+            (target.existed.clone(), target.all.clone())
+        } else {
+            let selection = Selection::default().within(group);
+            let existed = history.existed(&target.label, &selection);
+            let (stats, _) = statistics(history, &target.label, &selection);
+            let stats = accountant.with_time(stats, target, &existed);
+            (existed, stats)
+        };
+        parts.push(TargetPart {
+            group: group.cloned(),
+            tags: known.tags_in(group, window.until.max(catalogue.started())).to_vec(),
+            existed,
+            stats,
+            goal: match catalogue.goal(known, group, window.from) {
+                Some(TargetGoal::Own(goal)) => Some(goal),
+                Some(TargetGoal::Exempt) | None => None,
+            },
+        });
+    }
+    parts
+}
+
+impl TargetReport {
+    pub(super) fn rows(&self) -> impl DoubleEndedIterator<Item = Row<'_>> {
+        self.parts.iter().map(move |part| Row { target: self, part })
+    }
+
+    /// Returns whether the target changed its group during the period.
+    pub(super) fn has_moved(&self) -> bool {
+        self.parts.len() > 1
+    }
+}
+
+impl Row<'_> {
+    /// Returns how the row's time within `period` was spent.
+    pub fn totals(self, period: Span) -> TimeTotals {
+        let mut totals = TimeTotals::default();
+        for span in self.part.existed.within(period) {
+            totals.merge(&self.target.ledger.totals(span));
+        }
+        totals
+    }
+}
+
+impl Report {
+    pub(super) fn rows(&self) -> impl Iterator<Item = Row<'_>> {
+        self.targets.iter().flat_map(TargetReport::rows)
+    }
+
+    /// Returns the parts of each outage, in the order of [`Report::outages`]. An outage has several
+    /// if its target moved while it was down, and then the oldest comes first.
+    pub(super) fn outage_parts(&self) -> Vec<Vec<OutagePart<'_>>> {
+        let targets: HashMap<&Name, &TargetReport> =
+            self.targets.iter().map(|target| (&target.name, target)).collect();
+        let outages = self.outages.iter();
+        outages.map(|outage| self.split_outage(outage, targets[&outage.target])).collect()
+    }
+
+    fn split_outage<'r>(
+        &self,
+        outage: &'r Outage,
+        target: &'r TargetReport,
+    ) -> Vec<OutagePart<'r>> {
+        let Outage { from, until, ms, .. } = *outage;
+        if let [part] = &target.parts[..] {
+            return vec![OutagePart { outage, row: Row { target, part }, from, until, ms }];
+        }
+        let whole = Span { from, until: until.unwrap_or(self.until) };
+        let mut parts = Vec::new();
+        for row in target.rows() {
+            for span in row.part.existed.within(whole) {
+                let ms = row.totals(span).down_ms;
+                let until = if span.until == whole.until { until } else { Some(span.until) };
+                if ms > 0 {
+                    parts.push(OutagePart { outage, row, from: span.from, until, ms });
+                }
+            }
+        }
+        parts.sort_by_key(|part| part.from);
+        parts
+    }
+}

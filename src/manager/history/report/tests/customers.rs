@@ -1,0 +1,267 @@
+//! Tests what each customer is charged with and shown: parts, goals and the customer's document.
+
+use super::*;
+use crate::base::json;
+use crate::base::units::format_utc;
+use crate::model::FailureKind;
+
+/// The report's period, which has ended and been delivered.
+const PERIOD: Span = Span { from: SINCE, until: Wall(NOW.0 - 200 * S) };
+/// Both groups stay in the fleet, so that a move is not taken for a group's new name.
+const GROUPS: &str = r#""groups":[{"name":"acme"},{"name":"bolt"}]"#;
+
+/// Returns the last of several fleets, each of which is loaded the given number of seconds ago. Each
+/// text has the keys besides `agents` and `defaults`.
+fn fleet_after(edits: &[(u64, String)]) -> Arc<Fleet> {
+    let mut fleet = Fleet::default();
+    for (seconds, keys) in edits {
+        let text = format!(
+            r#"{{"agents":[{{"name":"attic","address":"127.0.0.1:1","note":"contract 4711"}}],
+                "defaults":{{"interval":"10s","down_after":1,"up_after":1}},{keys}}}"#
+        );
+        let next = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        fleet = Fleet { catalogue: fleet.catalogue.updated(&next, ago(seconds * S)), ..next };
+    }
+    Arc::new(fleet)
+}
+
+/// Writes a result of each target every ten seconds. Its function says whether it was down that
+/// many seconds ago.
+fn probed(targets: &[(&str, fn(u64) -> bool)]) -> tempfile::TempDir {
+    let data = tempfile::tempdir().unwrap();
+    let mut history = history(data.path(), 7, "attic");
+    for left in (1..=120).rev().map(|step| step * 10) {
+        for (name, is_down) in targets {
+            history.put(ago(left * S), result(name, ago(left * S), !is_down(left)));
+        }
+    }
+    drop(history);
+    made::note(data.path());
+    data
+}
+
+fn operators(data: &Path, fleet: &Arc<Fleet>, period: Span, selection: &Selection) -> Report {
+    let request = ReportRequest::new(period, NOW, fleet.zone_of(None));
+    build(data, fleet, request, selection).unwrap()
+}
+
+fn customers(data: &Path, fleet: &Arc<Fleet>, pattern: &str) -> Report {
+    let selection = customer_selection(fleet, &[pattern.parse().unwrap()]).unwrap();
+    operators(data, fleet, PERIOD, &selection).for_customer(fleet, &selection)
+}
+
+/// Returns the given columns of each row, separated by spaces.
+fn columns(csv: &str, keys: &[&str]) -> Vec<String> {
+    let mut rows = csv.lines().map(|line| line.split(',').collect::<Vec<_>>());
+    let head = rows.next().unwrap();
+    let index = |key: &&str| head.iter().position(|title| title == key).unwrap();
+    let cells = |row: Vec<&str>| -> String {
+        let cells: Vec<_> = keys.iter().map(|key| row[index(key)].trim_matches('"')).collect();
+        cells.join(" ").trim_end().to_string()
+    };
+    rows.map(cells).collect()
+}
+
+/// Returns the words of an HTML report's body.
+fn words(report: &Report) -> String {
+    let html = report.render(Format::Html);
+    let (_, body) = html.split_once("<body>").unwrap();
+    let texts = body.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+}
+
+fn assert_has(text: &str, wanted: &[&str]) {
+    for part in wanted {
+        assert!(text.contains(part), "{part:?} is not in {text}");
+    }
+}
+
+/// `web` is at acme, then at bolt, then in no group. It is down during the first move.
+fn moving() -> (tempfile::TempDir, Arc<Fleet>) {
+    let web =
+        |keys: &str| format!(r#"{GROUPS},"targets":[{{"name":"web","address":"w:80"{keys}}}]"#);
+    let fleet = fleet_after(&[
+        (2_000, web(r#","group":"acme","title":"Till","tags":["gold"]"#)),
+        (600, web(r#","group":"bolt","title":"Lift""#)),
+        (400, web("")),
+    ]);
+    (probed(&[("web", |left| (571..=700).contains(&left) || left == 300)]), fleet)
+}
+
+#[test]
+fn a_moved_target_has_a_row_for_each_group() {
+    let (data, fleet) = moving();
+    let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    let rows = columns(&report.targets_csv(), &["name", "group", "tags", "up_ms", "down_ms"]);
+    assert_eq!(
+        rows,
+        ["web acme gold 300000 100000", "web bolt  170000 30000", "web   190000 10000"]
+    );
+    let outages = columns(&report.outages_csv(), &["duration_ms", "group"]);
+    assert_eq!(outages, ["10000", "30000 bolt", "100000 acme"]);
+
+    let text = report.json();
+    let document = json::parse(text.as_bytes()).unwrap();
+    let [web] = document.get("targets").unwrap().array().unwrap()[..] else { panic!("{text}") };
+    assert_eq!(web.field("down_ms"), Ok(140 * S));
+    assert_eq!(web.get("parts").unwrap().array().unwrap().len(), 3);
+    assert_eq!(document.get("outages").unwrap().array().unwrap().len(), 2);
+
+    assert_has(&report.text(), &["\nweb (in acme) ", "\nweb (in bolt) ", "\nweb (in no group) "]);
+    assert_has(
+        &words(&report),
+        &[
+            "acme 75.00% 1 1 min 40 s – – 1 target web (moved) 75.00% 1 1 min 40 s",
+            "bolt 85.00% 1 30 s – – 1 target web (moved) 85.00% 1 30 s",
+            "web (in bolt), from 24 Nov 2026 19:51 UTC until 24 Nov 2026 19:54 UTC.",
+        ],
+    );
+}
+
+#[test]
+fn a_former_customer_sees_neither_the_next_one_nor_its_title() {
+    let (data, fleet) = moving();
+    let text = words(&customers(data.path(), &fleet, "group:acme"));
+    assert_has(&text, &["Till 75.00%", "Till, until 24 Nov 2026 19:51 UTC."]);
+    assert!(!text.contains("bolt") && !text.contains("Lift"), "{text}");
+}
+
+#[test]
+fn a_target_that_is_selected_by_name_is_shown_for_its_time_with_the_customer() {
+    let web = |group| {
+        format!(r#"{GROUPS},"targets":[{{"name":"web","address":"w:80","group":"{group}"}}]"#)
+    };
+    let fleet = fleet_after(&[(2_000, web("acme")), (600, web("bolt"))]);
+    let data = probed(&[("web", |left| left == 700)]);
+    let text = words(&customers(data.path(), &fleet, "web"));
+    assert_has(&text, &["web 100%", "No outage was observed."]);
+    assert!(!text.contains("acme"), "{text}");
+    assert_eq!(customer_selection(&fleet, &[]), None);
+    assert_eq!(customer_selection(&fleet, &["*".parse().unwrap()]), None);
+}
+
+fn with_goals(till_goal: &str) -> (tempfile::TempDir, Arc<Fleet>) {
+    let keys = format!(
+        r#""groups":[{{"name":"acme","goal":99}}],"targets":[
+            {{"name":"backup","address":"w:80","group":"acme","goal":false}},
+            {{"name":"oven","address":"w:80","group":"acme"}},
+            {{"name":"till","address":"w:80","group":"acme","title":"Till"{till_goal}}}]"#
+    );
+    let data = probed(&[
+        ("backup", |left| (500..900).contains(&left)),
+        ("oven", |_| false),
+        ("till", |left| left == 500),
+    ]);
+    (data, fleet_after(&[(2_000, keys)]))
+}
+
+#[test]
+fn every_format_has_the_verdicts() {
+    let (data, fleet) = with_goals("");
+    let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    let rows = columns(&report.targets_csv(), &["name", "goal", "goal_met", "allowed_down_ms"]);
+    assert_eq!(rows, ["backup", "oven 0.99 true 8000", "till 0.99 false 8000"]);
+    assert_has(&report.json(), &[r#""goal":0.99,"goal_met":false}],"tags""#]);
+    let table = "
+GOAL        WANTED  VERDICT        UPTIME   DOWN  ALLOWED  OBSERVED
+group:acme    99 %  missed              -      -        -         -
+oven          99 %  met          100.00 %      -       8s  100.00 %
+Till          99 %  missed        98.75 %    10s       8s  100.00 %
+backup           -  not counted   50.00 %  6m40s        -  100.00 %
+";
+    assert_has(&report.text(), &[table]);
+    assert_has(
+        &words(&customers(data.path(), &fleet, "group:acme")),
+        &[
+            "Goal of 99% Missed by 1 of 2 targets Uptime 99.37% average of 2 targets",
+            "Till 99% 98.75% 10 s 8 s 100% missed Not counted towards the goal backup – 50.00%",
+        ],
+    );
+}
+
+#[test]
+fn a_targets_own_goal_decides_and_an_exempt_target_does_not() {
+    let (data, fleet) = with_goals(r#","goal":98.75"#);
+    let verdict = |period| {
+        let report = operators(data.path(), &fleet, period, &Selection::default());
+        report.assess_group(&made::name("acme")).unwrap().1.unwrap().is_met()
+    };
+    assert_eq!(verdict(PERIOD), Some(true));
+    // The last results are still to be delivered.
+    assert_eq!(verdict(Span { until: NOW, ..PERIOD }), None);
+}
+
+#[test]
+fn the_customers_document_names_the_sender_and_has_nothing_private() {
+    let [from, to] = [900, 800].map(|seconds| format_utc(ago(seconds * S)));
+    let keys = |groups: &str| {
+        format!(
+            r#""page":{{"title":"Northwind","note":"Call 555"}},"groups":[{groups}],
+            "targets":[{{"name":"web","address":"w:80","group":"acme"}}],
+            "maintenance":[{{"targets":["web"],"from":"{from}","to":"{to}","title":"New cabling","comment":"bolt pays"}}]"#
+        )
+    };
+    let data = probed(&[("web", |left| left == 500)]);
+    let acme = r#"{"name":"acme","agents":["attic"]}"#;
+    let report = customers(data.path(), &fleet_after(&[(2_000, keys(acme))]), "group:acme");
+    let outage = "19:52:42 UTC 19:52:52 10 s web refused connections";
+    assert_has(&words(&report), &["From Northwind Call 555", "New cabling", outage, "attic 100%"]);
+    assert_eq!(report.outages[0].cause.as_ref().unwrap().why, FailureKind::Refused);
+    for format in Format::ALL {
+        let text = report.render(format);
+        assert!(["bolt", "4711", "w:80"].iter().all(|private| !text.contains(private)), "{text}");
+    }
+
+    // An agent that is in no group, or in several, is not at the customer's own site.
+    for groups in [String::new(), format!(r#"{acme},{{"name":"bolt","agents":["attic"]}}"#)] {
+        let report = customers(data.path(), &fleet_after(&[(2_000, keys(&groups))]), "group:acme");
+        assert_eq!(report.sites, []);
+    }
+}
+
+#[test]
+fn a_long_list_is_summarised_by_day_only_in_html() {
+    let keys = r#""targets":["a w:80","b w:80"]"#.to_string();
+    let fleet = fleet_after(&[(2_000, keys)]);
+    let flaps: fn(u64) -> bool = |left| left % 20 == 0;
+    let short = probed(&[("a", flaps)]);
+    let report = operators(short.path(), &fleet, PERIOD, &Selection::default());
+    assert_eq!(words(&report).matches(" 10 s a connection refused").count(), 40);
+
+    let long = probed(&[("a", flaps), ("b", flaps)]);
+    let report = operators(long.path(), &fleet, PERIOD, &Selection::default());
+    let day = "Tue 24 Nov 80 outages 13 min 20 s a, b connection refused (80 times, 13 min 20 s";
+    assert_has(&words(&report), &[day]);
+    assert_eq!(report.outages_csv().lines().count(), 81);
+}
+
+#[test]
+fn a_heartbeat_has_no_probe_count_and_its_own_causes() {
+    let keys = r#""targets":[{"name":"job","heartbeat":"1d","agents":["attic"],"group":"acme"},
+        {"name":"web","address":"w:80","group":"acme"}]"#;
+    let fleet = fleet_after(&[(2_000, keys.to_string())]);
+    let data = probed(&[("job", |left| left == 500), ("web", |_| false)]);
+    let selection = Selection::of_group(&made::name("acme"));
+    let mut report = operators(data.path(), &fleet, PERIOD, &selection);
+    assert_has(&report.text(), &["\njob          -  ", "\nacme       80  "]);
+
+    report.outages[0].cause.as_mut().unwrap().why = FailureKind::Timeout;
+    assert_has(&words(&report.for_customer(&fleet, &selection)), &["did not run"]);
+}
+
+#[test]
+fn a_gap_of_less_than_a_second_is_not_mentioned() {
+    let fleet = fleet_after(&[(1_200, r#""targets":["web w:80"]"#.to_string())]);
+    let data = tempfile::tempdir().unwrap();
+    let mut history = history(data.path(), 7, "attic");
+    let first = ago(1_200 * S - 300);
+    history.put(first, result("web", first, true));
+    probe(&mut history, 1_190, 0, true);
+    made::note(data.path());
+    let period = Span { from: ago(1_200 * S + 400), ..PERIOD };
+    let report = operators(data.path(), &fleet, period, &Selection::default());
+    assert_eq!(report.targets[0].all.time.unobserved_ms, 300);
+    assert_eq!(report.caveats(), [""; 0]);
+    assert!(!report.text().contains("300ms"), "{}", report.text());
+    assert_has(&words(&report), &["Unobserved 0% of the time", "web 100% – – – –"]);
+}
