@@ -40,6 +40,9 @@ pub(super) struct Variant {
     count_option: &'static str,
     wait: WaitOption,
     ttl_option: &'static str,
+    /// The fewest bytes of data with which the program still measures the round-trip time, if that
+    /// is less than its default. Requests that set a TTL monitor a line, which may be metered.
+    data_bytes_min: Option<u8>,
     /// Whether `ping` needs `-v` to print ICMP errors. `-v` is passed only for requests that set a
     /// TTL, because it makes `ping` print ICMP errors meant for other processes too.
     hides_errors: bool,
@@ -59,12 +62,14 @@ const LINUX: Variant = Variant {
     count_option: "-c",
     wait: WaitOption::Seconds("-W"),
     ttl_option: "-t",
+    data_bytes_min: Some(16),
     hides_errors: false,
     counts_redirects: true,
     parse: output::parse_unix,
 };
 
-const BSD: Variant = Variant { directory: "/sbin/", counts_redirects: false, ..LINUX };
+const BSD: Variant =
+    Variant { directory: "/sbin/", data_bytes_min: Some(24), counts_redirects: false, ..LINUX };
 
 /// The known implementations of `ping`, in order of precedence.
 static VARIANTS: &[Variant] = &[
@@ -106,6 +111,7 @@ static VARIANTS: &[Variant] = &[
         count_option: "-n",
         wait: WaitOption::Millis("-w"),
         ttl_option: "-i",
+        data_bytes_min: None,
         hides_errors: false,
         counts_redirects: false,
         parse: output::parse_windows,
@@ -152,6 +158,9 @@ impl Variant {
             WaitOption::Missing => {}
         }
         if let Some(ttl) = request.ttl {
+            if let Some(bytes) = self.data_bytes_min {
+                arguments.extend(["-s".to_string(), bytes.to_string()]);
+            }
             arguments.extend([self.ttl_option.to_string(), ttl.to_string()]);
             if self.hides_errors {
                 arguments.push("-v".to_string());
