@@ -68,10 +68,13 @@ pub struct LineQuality {
     pub latency: Option<LineLatency>,
     /// When the loss began, if the line is degraded at the end of the period.
     pub degraded: Option<Wall>,
+    /// The loss for which the line is degraded. Unlike `lost`, it covers up to five minutes, without
+    /// the time before the loss began or after it ended.
+    pub degraded_per_mille: Option<u64>,
 }
 
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
-    unconfirmed or false, latency, degraded);
+    unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE);
 
 /// The last known addresses of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

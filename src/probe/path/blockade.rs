@@ -3,8 +3,12 @@
 //! Such a line still produces responses: a portal answers on the web ports, or a firewall refuses
 //! connections. Those are therefore no *proof* that the line works. The line is blocked if hosts in
 //! three networks have stopped working together, and there has been no proof since.
+//!
+//! An agent that restarts on a blocked line has seen no host work. It assumes that they all did,
+//! until it has had time to find out whether the line is still blocked.
 
 use std::net::IpAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use super::decision::WIDESPREAD_MIN;
@@ -14,7 +18,7 @@ use crate::model::Mono;
 /// The ports on which a portal may answer in place of the host.
 const WEB_PORTS: [u16; 2] = [80, 443];
 /// Hosts have stopped together if they did so within this time.
-const TOGETHER: Duration = Duration::from_secs(60);
+pub(super) const TOGETHER: Duration = Duration::from_secs(60);
 /// How long a response that was already on its way may take to arrive after the line was blocked.
 const IN_TRANSIT: Duration = Duration::from_secs(3);
 /// How long to wait for other hosts. It takes [`CONTACT_TIMEOUT`] to miss a manager.
@@ -35,6 +39,30 @@ pub(super) struct Responses {
     /// A reply to one of the agent's own pings. Some blocked lines let those pass, so it only
     /// counts as proof if nothing but websites has stopped working.
     pub echo: Option<Mono>,
+}
+
+/// What else is known about the line when its hosts fail.
+#[derive(Debug, Clone)]
+pub(super) struct Circumstances {
+    pub responses: Responses,
+    /// When the line's last fault ended.
+    pub recovered: Mono,
+    /// The latest cut that was over before it could be confirmed.
+    pub brief_cut: Option<Range<Mono>>,
+    /// The number of consecutive failures after which a target counts.
+    pub failures_min: u32,
+    /// When the agent started, if the line was blocked before and may still be.
+    pub restarted_at: Option<Mono>,
+}
+
+impl Circumstances {
+    /// Returns whether a target that has stopped has failed often enough, and not only in a cut.
+    fn confirms(&self, standing: &Standing) -> bool {
+        let is_in_cut = self.brief_cut.as_ref().is_some_and(|cut| {
+            standing.stopped_at >= Some(cut.start) && standing.probed_at < cut.end
+        });
+        standing.failures >= self.failures_min && standing.probed_at >= self.recovered && !is_in_cut
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,15 +87,9 @@ struct Stopped {
     is_confirmed: bool,
 }
 
-/// Decides whether the line is blocked. `recovered` is when its last fault ended, and a target counts
-/// after `failures_min` consecutive failures.
-pub(super) fn assess(
-    peers: &Peers,
-    responses: Responses,
-    recovered: Mono,
-    failures_min: u32,
-    now: Mono,
-) -> Blockade {
+/// Decides whether the line is blocked.
+pub(super) fn assess(peers: &Peers, circumstances: &Circumstances, now: Mono) -> Blockade {
+    let Circumstances { responses, recovered, restarted_at, .. } = *circumstances;
     let mut stopped = Vec::new();
     for (_, standing) in peers.standings() {
         let Some(at) = standing.stopped_at.map(|at| at.max(recovered)) else { continue };
@@ -77,7 +99,7 @@ pub(super) fn assess(
                 network: network_of(standing.ip),
                 at,
                 is_web: is_web_port(standing.port),
-                is_confirmed: standing.failures >= failures_min && standing.probed_at >= recovered,
+                is_confirmed: circumstances.confirms(&standing),
             });
         }
     }
@@ -87,8 +109,9 @@ pub(super) fn assess(
     };
 
     let mut awaited_networks = Vec::new();
-    let mut may_prove = false;
+    let mut may_prove = restarted_at.is_some() && !peers.are_all_probed();
     for (ip, heard_at) in peers.public_contacts() {
+        let Some(heard_at) = heard_at.or(restarted_at) else { continue };
         let network = network_of(ip);
         if now.since(heard_at) < CONTACT_TIMEOUT {
             awaited_networks.push(network);
@@ -102,7 +125,7 @@ pub(super) fn assess(
         return Blockade::Absent;
     }
 
-    let mut awaited = awaited_targets(peers, since, recovered, failures_min);
+    let mut awaited = awaited_targets(peers, since, circumstances);
     may_prove |= awaited.iter().any(|(_, standing)| !is_web_port(standing.port));
     may_prove |= is_only_web && now.since(since) < ECHO_PATIENCE;
     awaited_networks.extend(awaited.iter().map(|(_, standing)| network_of(standing.ip)));
@@ -114,7 +137,7 @@ pub(super) fn assess(
         return Blockade::Certain { since };
     }
     let candidates = stopped.iter().map(|host| host.network).chain(awaited_networks);
-    if is_overdue || !is_widespread(candidates) {
+    if is_overdue || (!is_widespread(candidates) && restarted_at.is_none()) {
         return Blockade::Absent;
     }
     // Prefer the targets that can prove that the line works, and then those in other networks.
@@ -130,8 +153,7 @@ pub(super) fn assess(
 fn awaited_targets(
     peers: &Peers,
     since: Mono,
-    recovered: Mono,
-    failures_min: u32,
+    circumstances: &Circumstances,
 ) -> Vec<(usize, Standing)> {
     // Whether a host or a portal has answered on a web port, the next probe of it will succeed too.
     let is_open = WEB_PORTS.map(|port| {
@@ -141,7 +163,7 @@ fn awaited_targets(
     });
     let awaited = peers.standings().filter(|(_, standing)| {
         if standing.stopped_at.is_some() {
-            return standing.failures < failures_min || standing.probed_at < recovered;
+            return !circumstances.confirms(standing);
         }
         let web_index = WEB_PORTS.iter().position(|port| *port == standing.port);
         standing.probed_at < since && web_index.is_none_or(|index| !is_open[index])

@@ -144,14 +144,19 @@ impl<T> PathMonitor<T> {
         if self.is_cut_off(held.scope) || held.started < self.recovered(held.scope) {
             return Some(true);
         }
-        let confirmed_after =
-            if self.is_behind_lossy_line(target) { LOSSY_MISSES_MIN } else { CONFIRMED_AFTER };
-        if self.counted(target) >= confirmed_after { Some(false) } else { None }
+        let counted = self.counted(target);
+        let is_confirmed = counted >= LOSSY_MISSES_MIN
+            || (counted >= CONFIRMED_AFTER && !self.is_behind_lossy_line(target, held));
+        is_confirmed.then_some(false)
     }
 
-    fn is_behind_lossy_line(&self, target: usize) -> bool {
+    /// Returns whether packet loss may explain the failure in `held`. When the loss has only just
+    /// begun, a stray loss at another point is all that shows it.
+    fn is_behind_lossy_line(&self, target: usize, held: &Held<T>) -> bool {
         let address = self.peers.targets[target].as_ref().and_then(|peer| peer.address);
-        self.meter.is_lossy() && address.is_some_and(|address| self.is_outside_lan(address))
+        address.filter(|address| self.is_outside_lan(*address)).is_some_and(|address| {
+            self.meter.is_lossy() || self.meter.has_stray_loss(address.ip, held.started)
+        })
     }
 
     /// Returns how many consecutive unanswered probes were attributed to `target` rather than to
@@ -177,6 +182,11 @@ impl<T> PathMonitor<T> {
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
+            // Another interruption may follow before the results in front have been released.
+            for held in &mut queue {
+                let candidates = self.interruptions_at(held).chain(held.interruption);
+                held.interruption = candidates.max_by_key(|candidate| candidate.until);
+            }
             while let Some(mut held) = queue.pop_front() {
                 let is_overdue = is_full || now.since(held.started) >= HOLD_MAX;
                 let mut verdict = self.obvious_verdict(target, &held);
@@ -223,11 +233,7 @@ impl<T> PathMonitor<T> {
     ) -> Option<bool> {
         // A brief network outage can explain the failure only if the target was not already
         // failing.
-        if self.counted(target) == 0 {
-            let candidates = self.interruptions_at(held).chain(held.interruption);
-            held.interruption = candidates.max_by_key(|candidate| candidate.until);
-        }
-        let Some(interruption) = held.interruption else {
+        let Some(interruption) = held.interruption.filter(|_| self.counted(target) == 0) else {
             if !self.is_counted(held, censuses, now) {
                 return None;
             }
@@ -266,7 +272,7 @@ impl<T> PathMonitor<T> {
         held: &mut Held<T>,
         later: &VecDeque<Held<T>>,
     ) -> Option<bool> {
-        if !self.is_behind_lossy_line(target) {
+        if !self.is_behind_lossy_line(target, held) {
             return Some(false);
         }
         let later_misses = later.iter().take_while(|next| next.response != Response::Answered);

@@ -4,6 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::blockade::TOGETHER;
 use super::meter::{FirstPacket, Quality};
 use super::peers::Address;
 use super::provider::Provider;
@@ -24,9 +25,10 @@ pub(crate) struct LineState {
     pub threshold: LossThreshold,
     pub addresses: LineAddresses,
     pub is_degraded: bool,
+    pub is_blocked: bool,
 }
 
-object_fields!(LineState: threshold, addresses, is_degraded);
+object_fields!(LineState: threshold, addresses, is_degraded, is_blocked or false);
 
 impl<T> PathMonitor<T> {
     /// Restores the state from before the agent restarted.
@@ -37,6 +39,7 @@ impl<T> PathMonitor<T> {
         if state.is_degraded {
             self.meter.resume_degradation(now);
         }
+        self.restarted_blocked_at = state.is_blocked.then_some(now);
         self.summary.line = state;
     }
 
@@ -182,6 +185,8 @@ impl<T> PathMonitor<T> {
             || self.references.is_missing_outer();
         self.summary.line.threshold = self.meter.threshold;
         self.summary.line.is_degraded = self.meter.is_degraded();
+        self.restarted_blocked_at.take_if(|at| now.since(*at) > TOGETHER);
+        self.summary.line.is_blocked = self.is_blocked || self.restarted_blocked_at.is_some();
 
         // An agent that only talks to its own host has no line to describe.
         if !self.uses_network {

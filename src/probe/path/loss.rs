@@ -31,6 +31,8 @@ const WORSE_Z_MIN: f64 = 3.5;
 const WORSE_LOST_MIN: u64 = 3;
 /// The highest probability of all losses hitting one point by chance at which that point is left out.
 const ALONE_BY_CHANCE_MAX: f64 = 0.02;
+/// Consecutive losses at several points are a cut if, by chance, fewer such runs are expected.
+const RUNS_BY_CHANCE_MAX: f64 = 0.05;
 const MINUTE_US: u64 = 60_000_000;
 
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +44,8 @@ struct Packet {
     is_extra: bool,
     /// Whether a quality record has included this packet.
     is_reported: bool,
+    /// Whether that record left out its loss, which no second point had confirmed yet.
+    is_deferred: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -94,7 +98,14 @@ impl PacketLog {
             self.packets.pop_front();
         }
         let index = self.packets.partition_point(|packet| packet.sent <= sent);
-        let packet = Packet { sent, point: point as u8, is_lost, is_extra, is_reported: false };
+        let packet = Packet {
+            sent,
+            point: point as u8,
+            is_lost,
+            is_extra,
+            is_reported: false,
+            is_deferred: false,
+        };
         self.packets.insert(index, packet);
     }
 
@@ -117,13 +128,27 @@ impl PacketLog {
 
     /// Marks the packets that [`CommonLoss::unreported`] counts at `now` as reported.
     pub fn mark_reported(&mut self, now: Mono) {
+        let deferred = self.common(now).deferred_losses();
         let mut last = [None; POINTS];
         for packet in self.measured(now) {
             last[usize::from(packet.point)] = Some(packet.sent);
         }
         for packet in &mut self.packets {
+            let is_pending = !packet.is_reported || packet.is_deferred;
+            packet.is_deferred = is_pending && packet.is_lost && deferred.contains(&packet.sent);
             packet.is_reported |= Some(packet.sent) <= last[usize::from(packet.point)];
         }
+    }
+
+    /// Returns when `point` first lost a packet in the `window` before `at` or since, unless it lost
+    /// all of them. The router's extra pings are ignored, because they may exceed its rate limit.
+    pub fn first_partial_loss(&self, point: usize, window: Duration, at: Mono) -> Option<Mono> {
+        let first = self.packets.partition_point(|packet| at.since(packet.sent) > window);
+        let mut packets = self.packets.range(first..).filter(|packet| {
+            usize::from(packet.point) == point && !(point == ROUTER && packet.is_extra)
+        });
+        let loss = packets.clone().find(|packet| packet.is_lost)?;
+        packets.any(|packet| !packet.is_lost).then_some(loss.sent)
     }
 
     /// Returns the settled packets, without outages and without losses that may become one.
@@ -210,6 +235,34 @@ fn loses_more(minutes: &[[Count; POINTS]], point: usize, other: usize) -> bool {
     lost >= WORSE_LOST_MIN && lost as f64 - expected > WORSE_Z_MIN * variance.sqrt()
 }
 
+/// Returns whether consecutive packets with the same fate are losses at more than one point.
+fn may_be_cut(run: &[Packet]) -> bool {
+    run[0].is_lost && run.iter().any(|packet| packet.point != run[0].point)
+}
+
+/// Losses that have all hit the same one of several points.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LoneLoss {
+    /// They may be the line's, but no second point has confirmed that yet.
+    Undecided,
+    /// There are too many for chance. This shows sooner than a significant difference between two
+    /// points.
+    LossyPoint(usize),
+}
+
+impl LoneLoss {
+    fn find(packets: &[Packet]) -> Option<LoneLoss> {
+        let counts = count_by_point(packets);
+        let all = Count::sum(&counts);
+        let point = counts
+            .iter()
+            .position(|count| count.lost > 0 && count.lost == all.lost && count.sent < all.sent)?;
+        let share = counts[point].sent as f64 / all.sent as f64;
+        let is_chance = share.powi(all.lost as i32) >= ALONE_BY_CHANCE_MAX;
+        Some(if is_chance { LoneLoss::Undecided } else { LoneLoss::LossyPoint(point) })
+    }
+}
+
 /// The recent packets that measure the line.
 #[derive(Debug)]
 pub(super) struct CommonLoss {
@@ -225,29 +278,56 @@ impl CommonLoss {
         count_by_point(&self.packets[first..])
     }
 
-    /// Counts the packets that no quality record has included yet.
-    pub fn unreported(&self, with_extra: bool) -> Count {
-        let lossy_alone = self.lossy_alone();
+    /// Counts the packets that were sent after `from` and up to `until`, but at most `window`
+    /// before `until`.
+    pub fn between(&self, from: Mono, until: Mono, window: Duration) -> Count {
         let mut count = Count::default();
-        for packet in
-            self.packets.iter().filter(|packet| Some(usize::from(packet.point)) != lossy_alone)
-        {
-            if !packet.is_reported && (with_extra || !packet.is_extra) {
+        for packet in &self.packets {
+            if from < packet.sent && packet.sent <= until && until.since(packet.sent) <= window {
                 count.add(packet);
             }
         }
         count
     }
 
-    /// Returns the point that has had all the losses, if that is unlikely to be chance. It shows
-    /// sooner than a significant difference between two points.
-    fn lossy_alone(&self) -> Option<usize> {
-        let counts = count_by_point(&self.packets);
-        let all = Count::sum(&counts);
-        counts.iter().position(|count| {
-            let share = count.sent as f64 / all.sent as f64;
-            count.lost == all.lost && share.powf(count.lost as f64) < ALONE_BY_CHANCE_MAX
-        })
+    /// Counts the packets that no quality record has included yet.
+    ///
+    /// Unless the line `is_degraded`, that leaves out the extra pings, because they continue until
+    /// the loss looks low, which would bias the figure.
+    pub fn unreported(&self, is_degraded: bool) -> Count {
+        let mut packets = if is_degraded { self.packets.clone() } else { self.without_cuts() };
+        let lone_loss = LoneLoss::find(&packets);
+        packets.retain(|packet| {
+            lone_loss != Some(LoneLoss::LossyPoint(packet.point.into()))
+                && (is_degraded || !packet.is_extra)
+        });
+        let sent = packets.iter().filter(|packet| !packet.is_reported).count() as u64;
+        packets.retain(|packet| packet.is_lost && (!packet.is_reported || packet.is_deferred));
+        let lost = if lone_loss == Some(LoneLoss::Undecided) { 0 } else { packets.len() as u64 };
+        Count { sent: sent.max(lost), lost }
+    }
+
+    /// Returns the send times of the losses that will count once a second point confirms them.
+    fn deferred_losses(&self) -> Vec<Mono> {
+        let packets = self.without_cuts();
+        if LoneLoss::find(&packets) != Some(LoneLoss::Undecided) {
+            return Vec::new();
+        }
+        packets.iter().filter(|packet| packet.is_lost).map(|packet| packet.sent).collect()
+    }
+
+    /// Returns the packets without those of cuts that were too short to be found in any other way:
+    /// consecutive losses at several points, which the remaining loss can't explain.
+    fn without_cuts(&self) -> Vec<Packet> {
+        let runs = || self.packets.chunk_by(|a, b| a.is_lost == b.is_lost);
+        let others: Vec<Packet> =
+            runs().filter(|run| !may_be_cut(run)).flatten().copied().collect();
+        let rate = Count::sum(&count_by_point(&others)).rate();
+        let kept = runs().filter(|run| {
+            let expected = self.packets.len() as f64 * rate.powi(run.len() as i32);
+            !may_be_cut(run) || expected >= RUNS_BY_CHANCE_MAX
+        });
+        kept.flatten().copied().collect()
     }
 
     pub fn last_loss(&self) -> Option<Mono> {
@@ -299,6 +379,7 @@ mod tests {
             ("an outage that may follow", &["......xx", "......xx"], 12, 0),
             ("a cut behind the router", &["......", ".xxx..", ".xxx.."], 12, 0),
             ("a short cut", &["...xxx....", "...xxx...."], 14, 0),
+            ("two very short cuts", &["..x....x..", "..x....x.."], 16, 0),
         ] {
             assert_eq!(common(points), Count { sent, lost }, "{name}");
         }
@@ -316,10 +397,27 @@ mod tests {
     }
 
     #[test]
+    fn a_loss_is_reported_once_a_second_point_confirms_it() {
+        let mut log = PacketLog::default();
+        let mut reported = Vec::new();
+        for (minute, lossy) in (0..).zip([Some(1), None, Some(0), None]) {
+            for (round, point) in (0..6).flat_map(|round| [(round, 0), (round, 1)]) {
+                let sent = Mono(minute * MINUTE_US + round * 10_000_000 + point as u64);
+                log.add(point, sent, round == 2 && lossy == Some(point), false);
+            }
+            let now = Mono((minute + 1) * MINUTE_US);
+            let Count { sent, lost } = log.common(now).unreported(false);
+            reported.push((lost, sent));
+            log.mark_reported(now);
+        }
+        assert_eq!(reported, [(0, 12), (0, 12), (2, 12), (0, 12)]);
+    }
+
+    #[test]
     fn loss_at_one_point_alone_is_not_reported() {
         for (losses, reported) in [
             (&[(1, 1), (3, 1), (5, 1)][..], 0),
-            (&[(1, 1), (3, 1)], 2),
+            (&[(1, 1), (3, 1)], 0),
             (&[(1, 1), (3, 2), (5, 1)], 3),
         ] {
             let mut log = PacketLog::default();

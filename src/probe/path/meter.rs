@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::loss::{CommonLoss, Count, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
 use super::peers::network_of;
-use super::reference::{HopPing, HopReply, Purpose};
+use super::reference::{ECHO_TTL, HopPing, HopReply, Purpose};
 use crate::model::line::{LineLatency, LineQuality, LossThreshold};
 use crate::model::{Mono, micros, millis};
 
@@ -25,6 +25,8 @@ const WINDOWS: [Duration; 4] =
 
 /// The share of the threshold from which the loss is in doubt.
 const DOUBT_SHARE: f64 = 0.7;
+/// How long a doubt lasts at least. A few good pings are likely even on a lossy line.
+const DOUBT_MIN: Duration = Duration::from_secs(12);
 /// The [evidence](Count::evidence_above) needed that the pooled loss is above half the threshold.
 const POOLED_EVIDENCE_MIN: f64 = 10.0;
 /// The evidence needed that a pinged point's loss is above a fifth of the threshold.
@@ -39,6 +41,8 @@ const UNLIMITED_REPLIES_MIN: u64 = 3;
 const LIMITED_LOSS_MIN: f64 = 0.1;
 /// The number of packets from which the absence of loss means something.
 const TELLING_SENT_MIN: u64 = 20;
+/// For how long a stray loss makes the line a suspect for the failure of a target.
+const STRAY_LOSS_WITHIN: Duration = Duration::from_secs(30);
 
 /// The time between extra pings while the loss is in doubt.
 const FAST_PACE: Duration = Duration::from_secs(1);
@@ -51,8 +55,6 @@ const FAST_ROUND_COST: Duration = Duration::from_secs(20);
 /// The cost of the fast rounds that can be sent in a row: five minutes of them.
 const FAST_CREDIT: Duration = Duration::from_secs(6000);
 const ECHO_TIMEOUT: Duration = Duration::from_secs(2);
-/// The usual initial TTL, with which a ping reaches any host.
-const ECHO_TTL: u8 = 64;
 /// How long a host that ignores pings is left alone.
 const ECHO_RETRY_AFTER: Duration = Duration::from_secs(600);
 /// Minimum time between two probes of a host that are measured, which bounds the number of packets.
@@ -83,6 +85,8 @@ struct Host {
     /// The index of the one target whose probes are measured, if any.
     target: Option<usize>,
     probed_at: Option<Mono>,
+    /// Whether that probe gave a round-trip time.
+    was_timed: bool,
     pinged_at: Option<Mono>,
     /// When the host last responded in any way.
     seen_at: Mono,
@@ -107,6 +111,14 @@ struct Degradation {
     lossy_at: Mono,
 }
 
+impl Degradation {
+    /// Returns the loss in the last minutes in which it was high, if enough packets were sent.
+    fn loss_per_mille(self, common: &CommonLoss) -> Option<u64> {
+        let Count { sent, lost } = common.between(self.since, self.lossy_at, RECOVERY);
+        (sent >= CONFIRMING_SENT_MIN).then(|| 1000 * lost / sent)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct LineMeter {
     pub threshold: LossThreshold,
@@ -128,6 +140,8 @@ pub(super) struct LineMeter {
     /// Each point's losses in the last two minutes.
     recent_losses: [u64; POINTS],
     is_in_doubt: bool,
+    /// When the latest doubt began.
+    doubted_at: Mono,
     /// Whether at least two points have lost packets in the window that caused the doubt.
     is_doubt_shared: bool,
     degradation: Option<Degradation>,
@@ -157,6 +171,17 @@ impl LineMeter {
     /// are no sign of a failure.
     pub fn is_lossy(&self) -> bool {
         self.is_degraded() || self.is_doubt_shared
+    }
+
+    /// Returns whether a point other than the host `except` has lost a packet shortly before `at`
+    /// or since, and has responded afterwards.
+    pub fn has_stray_loss(&self, except: IpAddr, at: Mono) -> bool {
+        let hosts = self.hosts().filter(|(_, host)| host.ip != except);
+        let router = self.router_replied_at.map(|replied_at| (ROUTER, replied_at));
+        hosts.map(|(point, host)| (point, host.seen_at)).chain(router).any(|(point, seen_at)| {
+            let lost_at = self.log.first_partial_loss(point, STRAY_LOSS_WITHIN, at);
+            !self.is_worse[point] && lost_at.is_some_and(|lost_at| lost_at < seen_at)
+        })
     }
 
     /// Returns whether the ISP's router gets an extra ping with each round.
@@ -191,6 +216,7 @@ impl LineMeter {
             ip,
             target: None,
             probed_at: None,
+            was_timed: false,
             pinged_at: None,
             seen_at: now,
             answers_echo: false,
@@ -237,7 +263,9 @@ impl LineMeter {
         }
         host.target = Some(target);
         host.probed_at = Some(sent);
-        if matches!(packet, FirstPacket::Answered(Some(_))) {
+        // A single loss must not cause a ping, whose reply would dilute it.
+        let is_timed = matches!(packet, FirstPacket::Answered(Some(_)));
+        if std::mem::replace(&mut host.was_timed, is_timed) || is_timed {
             self.measured_at = self.measured_at.max(sent);
         }
         self.record_packet(point, packet, sent, false);
@@ -401,7 +429,7 @@ impl LineMeter {
         self.assessed_at = now;
         self.is_worse = common.is_worse;
         self.recent_losses = common.within(2 * MINUTE, now).map(|count| count.lost);
-        self.is_in_doubt = false;
+        let was_in_doubt = std::mem::take(&mut self.is_in_doubt);
         self.is_doubt_shared = false;
         if self.threshold.per_mille == 0 {
             self.degradation = None;
@@ -428,6 +456,11 @@ impl LineMeter {
                     self.is_in_doubt = true;
                     self.is_doubt_shared |= counts.iter().filter(|n| n.lost > 0).count() >= 2;
                 }
+            }
+            if was_in_doubt {
+                self.is_in_doubt |= now.since(self.doubted_at) < DOUBT_MIN;
+            } else {
+                self.doubted_at = now;
             }
         }
     }
@@ -488,7 +521,6 @@ impl LineMeter {
     pub fn quality(&self, now: Mono) -> Option<Quality> {
         let (began, _) = self.period?;
         let common = self.log.common(now);
-        // In doubt, extra pings continue until the loss looks low, which would bias the figure.
         let Count { sent, lost } = common.unreported(self.is_degraded());
         let recent = common.within(RECOVERY, now);
         let mut points = recent.iter().filter(|count| count.sent > 0).count();
@@ -504,6 +536,7 @@ impl LineMeter {
             unconfirmed: points < 2,
             latency: latencies.min_by_key(|latency| (latency.jitter_us.is_none(), latency.p50_us)),
             degraded: None,
+            degraded_per_mille: self.degradation.and_then(|period| period.loss_per_mille(&common)),
         };
         Some(Quality { figures, degraded: self.degradation.map(|degradation| degradation.since) })
     }

@@ -33,7 +33,7 @@ use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::line::LineAddresses;
 use crate::model::{Mono, PathEvidence};
 pub(crate) use blockade::is_web_port;
-use blockade::{Blockade, Responses};
+use blockade::{Blockade, Circumstances, Responses};
 use decision::{Evidence, Reference, Tally, Verdict, decide};
 use held::Held;
 pub(crate) use line::LineState;
@@ -204,6 +204,8 @@ pub(crate) struct PathMonitor<T> {
     unblocked_at: Mono,
     /// Whether failures are being held back because the line may be blocked.
     may_be_blocked: bool,
+    /// When the agent started, if the line was blocked before and may still be.
+    restarted_blocked_at: Option<Mono>,
 
     meter: LineMeter,
     tracer: Tracer,
@@ -227,6 +229,8 @@ pub(crate) struct PathMonitor<T> {
     newly_held: Vec<usize>,
     /// The index of the target that most recently failed to answer a probe.
     last_failed: usize,
+    /// The last failure whose target was probed again because of a late reply of the ISP's router.
+    rechecked_failure: Option<(Mono, usize)>,
     actions: VecDeque<Action<T>>,
     summary: PathSummary,
     /// When to report an ongoing fault again.
@@ -266,6 +270,7 @@ impl<T> PathMonitor<T> {
             is_blocked: false,
             unblocked_at: Mono(0),
             may_be_blocked: false,
+            restarted_blocked_at: None,
             meter: LineMeter::default(),
             tracer: Tracer::default(),
             provider: Provider::default(),
@@ -278,6 +283,7 @@ impl<T> PathMonitor<T> {
             held_changes: 0,
             newly_held: Vec::new(),
             last_failed: 0,
+            rechecked_failure: None,
             actions: VecDeque::new(),
             summary: PathSummary::default(),
             repeat_at: None,
@@ -362,7 +368,12 @@ impl<T> PathMonitor<T> {
         let Observation { target, port, response, is_rejected, started, .. } = *observation;
         let is_measured = address.scope == AddressScope::Public && self.is_outside_lan(address);
         let Some(peer) = self.peers.target(target) else { return };
+        let standing =
+            Standing { ip: address.ip, port, probed_at: started, stopped_at: None, failures: 0 };
         if response != Response::Answered || is_rejected {
+            if is_measured && self.restarted_blocked_at.is_some() {
+                peer.standing.get_or_insert(standing);
+            }
             if let Some(standing) = &mut peer.standing {
                 standing.probed_at = started;
                 standing.stopped_at.get_or_insert(started);
@@ -371,8 +382,6 @@ impl<T> PathMonitor<T> {
             return;
         }
 
-        let standing =
-            Standing { ip: address.ip, port, probed_at: started, stopped_at: None, failures: 0 };
         if !is_measured {
             return;
         }
@@ -387,6 +396,7 @@ impl<T> PathMonitor<T> {
     /// Records a response from a public address that can't have come from a portal or firewall.
     fn record_proof(&mut self, sent: Mono, now: Mono) {
         self.responses.proof = self.responses.proof.max(Some(sent));
+        self.restarted_blocked_at = None;
         if self.is_blocked {
             self.end_fault(AddressScope::Public, sent, now);
         }
@@ -488,7 +498,7 @@ impl<T> PathMonitor<T> {
             return Vec::new();
         }
         self.choose_destination();
-        let mut pings = self.references.take_due(now);
+        let mut pings = self.references.take_due(&self.reach, now);
         pings.extend(self.tracer.take_ping(now));
         if self.round_at().is_some_and(|due| due <= now) {
             pings.extend(self.meter.take_pings(now));
@@ -521,7 +531,8 @@ impl<T> PathMonitor<T> {
                 self.meter.record_echo(ping, reply);
             }
             Purpose::Trace => self.continue_trace(reply, now),
-            Purpose::Gateway | Purpose::Outer | Purpose::ExtraOuter | Purpose::Search => {
+            Purpose::Gateway | Purpose::GatewayTrial => self.record_router_ping(ping, reply, now),
+            Purpose::Outer | Purpose::ExtraOuter | Purpose::Search => {
                 self.record_router_ping(ping, reply, now);
                 self.measure_router(ping, reply, now);
             }
@@ -709,6 +720,12 @@ impl<T> PathMonitor<T> {
         self.release_held(&censuses, now);
         self.ask_witnesses(AddressScope::Private, now);
         self.ask_witnesses(AddressScope::Public, now);
+        if !self.is_cut_off(AddressScope::Public) && self.is_router_reply_late(&censuses.public) {
+            let failure = censuses.public.last_failure;
+            if std::mem::replace(&mut self.rechecked_failure, failure) != failure {
+                self.actions.extend(failure.map(|(_, target)| Action::Recheck(target)));
+            }
+        }
 
         let mut is_guessing = self.summary.findings.is_guessing;
         if self.references.is_in_use() {
@@ -775,6 +792,9 @@ impl<T> PathMonitor<T> {
             public_addresses: censuses.public.addresses,
             public_networks: censuses.public.networks,
         };
+        if evidence.outer == Reference::Answers && self.is_router_reply_late(&censuses.public) {
+            evidence.outer = Reference::Awaited;
+        }
         if now < self.overruled_until && evidence.outer == Reference::Missing {
             evidence.public_addresses = Tally::default();
         }
@@ -783,6 +803,16 @@ impl<T> PathMonitor<T> {
         } else {
             evidence
         }
+    }
+
+    /// Returns whether the ISP's router has replied only after hosts in several networks failed. It
+    /// may then just mark the end of a short cut, which it takes another probe to rule out.
+    fn is_router_reply_late(&self, public: &Census) -> bool {
+        let (Some(first), Some((last, _))) = (public.widespread_at, public.last_failure) else {
+            return false;
+        };
+        let router = &self.references.outer;
+        router.replied >= Some(first) && !router.has_replied_during(first, last)
     }
 
     /// Checks for a fault in the internet connection if `scope` is public, and in the LAN
@@ -805,7 +835,25 @@ impl<T> PathMonitor<T> {
         worst_case.has_lan_answer |= scope == AddressScope::Public;
         worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
         worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
-        self.part_mut(scope).suspected = self.fault_of(scope, decide(&worst_case), censuses);
+        let mut suspected = self.fault_of(scope, decide(&worst_case), censuses);
+        if evidence.outer != Reference::Answers {
+            suspected = suspected.map(|fault| self.without_router_reply(fault));
+        }
+        self.part_mut(scope).suspected = suspected;
+    }
+
+    /// Corrects a suspected fault that would claim a reply from the ISP's router, although there was
+    /// none. It continues the cut that the routers have just shown, or else is only a guess.
+    fn without_router_reply(&self, fault: Fault) -> Fault {
+        if fault.evidence != PathEvidence::Networks {
+            return fault;
+        }
+        match self.line.interruption {
+            Some(cut) if cut.until >= fault.since && is_measured(cut.fault.evidence) => {
+                Fault { since: fault.since.min(cut.fault.since), ..cut.fault }
+            }
+            _ => Fault { evidence: PathEvidence::Guess, ..fault },
+        }
     }
 
     /// Checks whether the line is blocked, and asks for the evidence that is missing.
@@ -818,10 +866,15 @@ impl<T> PathMonitor<T> {
         if self.is_cut_off(AddressScope::Public) {
             return;
         }
-        let responses = Responses { any: self.line.answered, ..self.responses };
-        let recovered = self.recovered(AddressScope::Public);
-        let failures_min = if self.meter.is_lossy() { LOSSY_MISSES_MIN } else { 1 };
-        match blockade::assess(&self.peers, responses, recovered, failures_min, now) {
+        let cut = self.line.interruption.filter(|cut| cut.fault.evidence != PathEvidence::Networks);
+        let circumstances = Circumstances {
+            responses: Responses { any: self.line.answered, ..self.responses },
+            recovered: self.recovered(AddressScope::Public),
+            brief_cut: cut.map(|cut| cut.fault.since..cut.until),
+            failures_min: if self.meter.is_lossy() { LOSSY_MISSES_MIN } else { 1 },
+            restarted_at: self.restarted_blocked_at,
+        };
+        match blockade::assess(&self.peers, &circumstances, now) {
             Blockade::Absent => {}
             Blockade::Possible { witnesses } => {
                 self.may_be_blocked = true;
@@ -833,6 +886,7 @@ impl<T> PathMonitor<T> {
                 self.line.fault = Some(Fault { since, evidence: PathEvidence::Networks });
                 self.line.suspected = None;
                 self.is_blocked = true;
+                self.restarted_blocked_at = None;
             }
         }
     }

@@ -121,6 +121,8 @@ pub(super) struct Census {
     pub first_silent: Option<Mono>,
     /// When the number of unresponsive networks reached three, which suggests an internet outage.
     pub widespread_at: Option<Mono>,
+    /// When the latest unanswered probe started, and the index of its target.
+    pub last_failure: Option<(Mono, usize)>,
 }
 
 /// All hosts that an agent communicates with: its targets, its managers and, for the manager's
@@ -209,11 +211,11 @@ impl Peers {
     }
 
     /// Returns the public addresses of managers and remote agents, with the time of the last message
-    /// from each.
-    pub fn public_contacts(&self) -> impl Iterator<Item = (IpAddr, Mono)> {
+    /// from each, if there was one.
+    pub fn public_contacts(&self) -> impl Iterator<Item = (IpAddr, Option<Mono>)> {
         let contacts = self.contacts.iter();
         let public = contacts.filter(|contact| contact.address.scope == AddressScope::Public);
-        public.filter_map(|contact| Some((contact.address.ip, contact.heard_at?)))
+        public.map(|contact| (contact.address.ip, contact.heard_at))
     }
 
     pub fn are_all_probed(&self) -> bool {
@@ -252,7 +254,8 @@ impl Peers {
     pub fn census(&self, scope: AddressScope, period: Period) -> Census {
         let mut count = Count::default();
         let mut has_silent_target = false;
-        for target in self.targets.iter().flatten() {
+        for (index, target) in self.targets.iter().enumerate() {
+            let Some(target) = target else { continue };
             let (Some(latest), Some(address)) = (target.latest, target.address) else {
                 count.unprobed += usize::from(target.latest.is_none());
                 continue;
@@ -265,6 +268,7 @@ impl Peers {
             } else if Some(target.failed_at) > period.answered {
                 let is_new = count.add_failure(address.ip, target.silent_since, period);
                 has_silent_target |= is_new && address.scope == scope;
+                count.last_failure = count.last_failure.max(Some((target.failed_at, index)));
             }
         }
 
@@ -350,6 +354,7 @@ struct Count {
     /// unknown.
     unprobed: usize,
     first_failure: Option<Mono>,
+    last_failure: Option<(Mono, usize)>,
 }
 
 impl Count {
@@ -407,6 +412,7 @@ impl Count {
             first_failure: self.first_failure,
             first_silent: self.silent.first().map(|(since, _)| *since),
             widespread_at,
+            last_failure: self.last_failure,
         }
     }
 }

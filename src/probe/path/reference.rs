@@ -5,14 +5,18 @@
 //! point is the *gateway*, at TTL 1. The second, called *outer*, is the next router that replies
 //! from a public or carrier-grade NAT address. Each is identified by its TTL rather than its
 //! address, so a reply from any router at that distance is accepted.
+//!
+//! A gateway that has lost its default route may drop those pings without a reply. It is therefore
+//! pinged at its own address instead, once it has answered there.
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::LOSSY_MISSES_MIN;
 use super::decision::Reference;
 use crate::base::json::object_fields;
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::Mono;
 
 /// The shortest time between two pings to one router, because routers rate-limit their replies.
@@ -28,6 +32,12 @@ const MISSES_MIN: u32 = 3;
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The same while the line is lossy, or while extra pings may exceed the router's rate limit.
 const LOSSY_CONTRADICTIONS_MAX: u32 = 12;
+/// The number of a router's replies that are remembered: a minute's worth at the highest rate.
+const REPLIES_MAX: usize = 60;
+/// The usual initial TTL, with which a ping reaches any host.
+pub(super) const ECHO_TTL: u8 = 64;
+/// How often to test whether the gateway answers pings at its own address, until it does.
+const GATEWAY_TRIAL_INTERVAL: Duration = Duration::from_secs(600);
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
 /// The initial delay before retrying a failed search for the ISP's router. It doubles after each
@@ -50,6 +60,8 @@ object_fields!(Route: outer_ttl <= TTL_MAX, has_gateway, is_ipv6);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Gateway,
+    /// Tests whether the gateway answers at its own address. A miss is no evidence of an outage.
+    GatewayTrial,
     Outer,
     Search,
     /// A ping that reaches its destination, to measure the line.
@@ -99,6 +111,8 @@ pub(super) struct Point {
     router: Option<IpAddr>,
     /// When the latest answered ping was sent.
     pub replied: Option<Mono>,
+    /// The same for the last [`REPLIES_MAX`] answered pings.
+    replies: VecDeque<Mono>,
     /// The number of consecutive unanswered pings. `first_miss` is when the first of them was sent.
     pub misses: u32,
     pub first_miss: Mono,
@@ -114,6 +128,10 @@ impl Point {
     fn record_reply(&mut self, router: IpAddr, sent: Mono) {
         self.router = Some(router);
         self.replied = Some(sent);
+        if self.replies.len() == REPLIES_MAX {
+            self.replies.pop_front();
+        }
+        self.replies.push_back(sent);
         self.misses = 0;
         self.contradictions = 0;
     }
@@ -145,6 +163,12 @@ impl Point {
         if self.first_miss < from {
             self.misses = 0;
         }
+    }
+
+    /// Returns whether the router replied while hosts were failing, rather than just afterwards.
+    /// The first of their unanswered probes started at `first`, and the latest at `last`.
+    pub fn has_replied_during(&self, first: Mono, last: Mono) -> bool {
+        self.replies.iter().any(|sent| (first..=last).contains(sent))
     }
 
     fn state(&self, since: Mono, misses_min: u32) -> Reference {
@@ -179,6 +203,9 @@ pub(super) struct ReferencePoints {
     pub destination: Option<IpAddr>,
     pub gateway: Point,
     pub outer: Point,
+    /// The address at which the gateway answers pings, if it does.
+    gateway_echoes_at: Option<IpAddr>,
+    gateway_trial_at: Mono,
     period: Duration,
     /// Whether missed pings are to be expected although the line is up.
     pub expects_misses: bool,
@@ -205,6 +232,8 @@ impl ReferencePoints {
             destination: None,
             gateway: Point::default(),
             outer: Point::default(),
+            gateway_echoes_at: None,
+            gateway_trial_at: Mono(0),
             period: PERIOD_MAX,
             expects_misses: false,
             last_round: Mono(0),
@@ -353,8 +382,8 @@ impl ReferencePoints {
     }
 
     /// Returns the router pings that are due to be sent. The caller must send each one and report
-    /// its outcome.
-    pub fn take_due(&mut self, now: Mono) -> Vec<HopPing> {
+    /// its outcome. The gateway's own address is only used if `reach` allows it.
+    pub fn take_due(&mut self, reach: &AddressFilter, now: Mono) -> Vec<HopPing> {
         let mut pings = Vec::new();
         if let Some(search) = &mut self.search {
             if search.due.take_if(|due| *due <= now).is_some() {
@@ -377,17 +406,40 @@ impl ReferencePoints {
             self.gateway.is_in_flight = true;
             self.outer.is_in_flight = true;
             let timeout = self.period.min(TIMEOUT_MAX);
-            for (purpose, ttl) in [(Purpose::Gateway, 1), (Purpose::Outer, route.outer_ttl as u8)] {
-                pings.push(HopPing { destination, ttl, timeout, sent: now, purpose });
-            }
+            let ping =
+                HopPing { destination, ttl: 1, timeout, sent: now, purpose: Purpose::Gateway };
+            pings.extend(self.gateway_pings(ping, reach));
+            pings.push(HopPing { ttl: route.outer_ttl as u8, purpose: Purpose::Outer, ..ping });
         }
         pings
+    }
+
+    /// Returns one round's pings of the gateway. `expiring` is the ping whose TTL expires there.
+    fn gateway_pings(&mut self, expiring: HopPing, reach: &AddressFilter) -> Vec<HopPing> {
+        let Some(destination) = self.gateway.router.filter(|ip| reach.denial_reason(*ip).is_none())
+        else {
+            return vec![expiring];
+        };
+        let direct = HopPing { destination, ttl: ECHO_TTL, ..expiring };
+        if self.gateway_echoes_at == Some(destination) {
+            return vec![direct];
+        }
+        if expiring.sent < self.gateway_trial_at {
+            return vec![expiring];
+        }
+        self.gateway_trial_at = expiring.sent.after(GATEWAY_TRIAL_INTERVAL);
+        vec![expiring, HopPing { purpose: Purpose::GatewayTrial, ..direct }]
     }
 
     /// Records the outcome of a ping, and returns whether the gateway or the ISP's router replied.
     pub fn record_outcome(&mut self, ping: &HopPing, reply: HopReply, now: Mono) -> bool {
         match ping.purpose {
             Purpose::Gateway => self.record_gateway(ping, reply),
+            Purpose::GatewayTrial => {
+                let has_replied = matches!(reply, HopReply::Echo(_));
+                self.gateway_echoes_at = has_replied.then_some(ping.destination);
+                has_replied
+            }
             Purpose::Outer => self.record_outer(ping, reply),
             Purpose::Search => {
                 self.continue_search(ping, reply, now);
@@ -409,7 +461,18 @@ impl ReferencePoints {
         let Some(route) = &mut self.route else {
             return false;
         };
+        let is_direct = ping.ttl == ECHO_TTL;
         match reply {
+            HopReply::Echo(_) if is_direct => {
+                route.has_gateway = true;
+                self.gateway.record_reply(ping.destination, ping.sent);
+                return true;
+            }
+            // The address is no longer the gateway's, for example because this host has moved.
+            HopReply::TimeExceeded(_) | HopReply::Unreachable(_) if is_direct => {
+                self.gateway_echoes_at = None;
+                return true;
+            }
             HopReply::TimeExceeded(router) => {
                 route.has_gateway = true;
                 self.gateway.record_reply(router, ping.sent);
@@ -424,7 +487,10 @@ impl ReferencePoints {
             HopReply::Lost => self.gateway.record_miss(ping.sent),
             _ => {}
         }
-        if self.gateway.contradictions >= CONTRADICTIONS_MAX {
+        if is_direct && self.gateway.contradictions > 0 {
+            self.gateway_echoes_at = None;
+            self.gateway_trial_at = Mono(0);
+        } else if self.gateway.contradictions >= CONTRADICTIONS_MAX {
             route.has_gateway = false;
         }
         false

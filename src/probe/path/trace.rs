@@ -1,6 +1,5 @@
 //! Traces the path to a destination once, when the line or a target fails.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -44,8 +43,8 @@ struct Running {
 
 #[derive(Debug, Default)]
 pub(super) struct Tracer {
-    /// The failures that have not been traced yet, with their destinations.
-    waiting: BTreeMap<Subject, IpAddr>,
+    /// The failures that have not been traced yet, with their destinations, sorted by subject.
+    waiting: Vec<(Subject, IpAddr)>,
     running: Option<Running>,
     next_start: Mono,
     /// Whether only the line may be traced for now.
@@ -54,13 +53,22 @@ pub(super) struct Tracer {
 
 impl Tracer {
     pub fn request(&mut self, subject: Subject, destination: IpAddr) {
-        self.waiting.insert(subject, destination);
+        match self.position(subject) {
+            Ok(index) => self.waiting[index].1 = destination,
+            Err(index) => self.waiting.insert(index, (subject, destination)),
+        }
+    }
+
+    fn position(&self, subject: Subject) -> Result<usize, usize> {
+        self.waiting.binary_search_by_key(&subject, |(waiting, _)| *waiting)
     }
 
     /// Withdraws a request, because the failure is over. Returns the hops so far if its trace has
     /// already found where the replies stop.
     pub fn cancel(&mut self, subject: Subject) -> Option<TracedPath> {
-        self.waiting.remove(&subject);
+        if let Ok(index) = self.position(subject) {
+            self.waiting.remove(index);
+        }
         let running = self.running.as_mut()?;
         let index = running.path.subjects.iter().position(|other| *other == subject)?;
         running.path.subjects.remove(index);
@@ -73,7 +81,7 @@ impl Tracer {
         match &self.running {
             Some(running) => running.due,
             None => {
-                let first = *self.waiting.keys().next()?;
+                let (first, _) = *self.waiting.first()?;
                 (first == Subject::Line || !self.defers_targets).then_some(self.next_start)
             }
         }
@@ -97,10 +105,10 @@ impl Tracer {
     }
 
     fn start(&mut self, now: Mono) {
-        let Some(destination) = self.waiting.values().next().copied() else { return };
-        let same = self.waiting.iter().filter(|(_, other)| **other == destination);
+        let Some(&(_, destination)) = self.waiting.first() else { return };
+        let same = self.waiting.iter().filter(|(_, other)| *other == destination);
         let subjects = same.map(|(subject, _)| *subject).collect();
-        self.waiting.retain(|_, other| *other != destination);
+        self.waiting.retain(|(_, other)| *other != destination);
         let path = TracedPath { subjects, destination, hops: Vec::new() };
         self.running = Some(Running { path, ttl: 1, misses: 0, due: None });
         self.next_start = now.after(SPACING);

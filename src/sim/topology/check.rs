@@ -51,9 +51,6 @@ fn check_target_outages(world: &World, report: &Report) -> Checked {
 
 /// Returns whether a fault justifies an outage of `server` during `span`.
 pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
-    if is_known_limit(world, server, span) {
-        return true;
-    }
     world.faults.iter().any(|fault| {
         let is_remote = fault.object.cuts_off(server)
             && (fault.object == Object::Provider
@@ -65,27 +62,6 @@ pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
         let overlaps = span.from < truth.until && span.until > truth.from;
         (fault.object == server || is_remote) && starts_in_time && overlaps
     })
-}
-
-/// Returns whether an outage of a healthy `server` is one of the mistakes that tcpmon still makes.
-fn is_known_limit(world: &World, server: Object, span: Span) -> bool {
-    let begins_within = |fault: &&Fault| span.contains(wall(fault.from).after(EDGE));
-    // Loss excuses nothing until it has been noticed.
-    let is_onset = world.loss.as_ref().is_some_and(|(_, lossy)| {
-        Object::Line.cuts_off(server)
-            && (wall(lossy.start)..wall(lossy.start.after(2 * EDGE))).contains(&span.from)
-    });
-    // While the line is down, a brief failure of the switch can be taken for that of a device.
-    let has_cut = world.faults.iter().any(|fault| {
-        matches!(fault.object, Object::Line | Object::Portal)
-            && (wall(fault.from)..wall(fault.until.after(EDGE))).contains(&span.from)
-    });
-    let is_brief_switch = has_cut
-        && matches!(server, Object::Device(_))
-        && world.faults.iter().filter(begins_within).any(|fault| {
-            fault.object == Object::Switch && fault.until.since(fault.from) < 2 * EDGE
-        });
-    is_onset || is_brief_switch
 }
 
 /// Returns whether the agent can see three networks stop because of a portal: it lasts long enough

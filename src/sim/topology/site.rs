@@ -1,5 +1,6 @@
 //! Runs a real agent and a real manager in a [`World`].
 
+use std::fmt::Debug;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -163,9 +164,10 @@ impl<'w> Site<'w> {
         let world = self.world;
         self.agent.enter();
         if let Some(agent) = &mut self.agent.program {
+            let is_loud = self.is_loud;
             agent.step_with_pings(
-                |target| world.connect(server_of(world, target), now),
-                |ping| world.ping(ping),
+                |target| tell(is_loud, &target.name, world.connect(server_of(world, target), now)),
+                |ping| tell(is_loud, ping, world.ping(ping)),
             );
         }
         self.manager.enter();
@@ -273,6 +275,14 @@ impl<'w> Site<'w> {
         self.failed_dials += 1;
         self.dial_at = from.after(backoff_delay(self.failed_dials, self.dice.next_u64()));
     }
+}
+
+/// Returns the `outcome` of a probe or ping, after printing it if `is_loud`.
+fn tell<T: Debug>(is_loud: bool, request: &impl Debug, outcome: T) -> T {
+    if is_loud {
+        eprintln!("{:.1} {request:?}: {outcome:?}", clock::mono().0 as f64 / 1e6);
+    }
+    outcome
 }
 
 fn server_of<'w>(world: &'w World, target: &Target) -> &'w Server {

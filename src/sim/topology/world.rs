@@ -255,6 +255,7 @@ impl World {
         let provider_ttl = 2 + self.inner_routers;
         match self.down_at(ping.sent).min() {
             Some(Object::Power | Object::Switch | Object::Router) => HopReply::Lost,
+            _ if ping.destination == IpAddr::from(GATEWAY) => HopReply::Echo(Duration::ZERO),
             Some(Object::Line) if self.router_rejects => HopReply::Unreachable(GATEWAY.into()),
             _ if ping.ttl == 1 => HopReply::TimeExceeded(GATEWAY.into()),
             _ if ping.ttl < provider_ttl => HopReply::TimeExceeded([10, 0, 0, ping.ttl].into()),

@@ -140,6 +140,7 @@ fn quality(lost: u64, degraded: Option<Wall>) -> LineEvidence {
         sent: 10,
         lost,
         unconfirmed: false,
+        degraded_per_mille: None,
         latency,
         degraded,
     })

@@ -14,10 +14,8 @@ const DAY_S: u64 = 86_400;
 const DISTANCE: u8 = 5;
 /// A receiver's default `group_wait`, which passes before anything is announced.
 const GROUP_WAIT_S: u64 = 30;
-/// Loss can't excuse a failure until it has been noticed, which takes up to this long.
-const NOTICED_WITHIN_S: u64 = 60;
 /// The bytes of an IPv4 ping and a router's reply, which quotes it.
-const PING_BYTES: u64 = 84 + 112;
+const PING_BYTES: u64 = 44 + 72;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Block {
@@ -60,6 +58,8 @@ struct Line {
     router_limit_s: u64,
     reports_routers: bool,
     threshold: LossThreshold,
+    /// What the agent knew before it started.
+    saved: LineState,
 }
 
 /// What the monitor did on a [`Line`]. Times are in seconds.
@@ -105,6 +105,7 @@ impl Line {
             router_limit_s: 0,
             reports_routers: true,
             threshold: LossThreshold::default(),
+            saved: LineState::default(),
         }
     }
 
@@ -121,6 +122,7 @@ impl Line {
     fn run(&self, seed: u64) -> Log {
         let mut monitor = PathMonitor::default();
         monitor.set_own_addresses(vec![ip("192.168.1.5"), ip("2001:db8:1:1::5")]);
+        monitor.restore_line(self.saved, Mono(S));
         monitor.set_shortest_interval(Duration::from_secs(self.interval_s));
         monitor.configure_line(LineSettings { threshold: self.threshold, public: None }, Mono(0));
         let mut rng = SeededRng::new(seed);
@@ -175,6 +177,8 @@ impl Run<'_> {
                 let arrives = self.passes(now) && !self.is_blocked(now);
                 if arrives {
                     self.monitor.record_contact(ip(MANAGER), Contact::ManagerMessage, now);
+                } else if self.line.saved.is_blocked {
+                    self.monitor.record_contact(ip(MANAGER), Contact::ManagerUnanswered, now);
                 }
                 let delay = ms(if arrives { 10_000 } else { 1000 });
                 self.events.push((now.after(delay), Event::Keepalive));
@@ -188,9 +192,7 @@ impl Run<'_> {
             Action::Record { result: (result, finished), is_excused } => {
                 log.longest_hold = log.longest_hold.max(now.since(finished));
                 let streak = log.streaks.entry(result.target).or_default();
-                let counts = !is_excused
-                    && result.response == Response::Unanswered
-                    && now.0 / S > self.line.loss.1.start + NOTICED_WITHIN_S;
+                let counts = !is_excused && result.response == Response::Unanswered;
                 *streak = if counts { *streak + 1 } else { 0 };
                 log.longest_streak = log.longest_streak.max(*streak);
                 if is_excused {
@@ -258,6 +260,9 @@ impl Run<'_> {
 
     fn reply(&mut self, ping: &HopPing) -> HopReply {
         let now = ping.sent;
+        if ping.destination == ip(GATEWAY) {
+            return HopReply::Echo(ms(1));
+        }
         if ping.ttl >= DISTANCE {
             let mut hosts = self.line.hosts.iter();
             let host = hosts.find(|host| host.ip == ping.destination).cloned();
@@ -308,7 +313,7 @@ impl Log {
     /// Returns the number of pings across the line beyond the regular ones, which are due every
     /// `interval_s`.
     fn extra_pings(&self, line: &Line) -> u64 {
-        let pings = self.outcome.pings.iter().filter(|ping| ping.ttl > 1).count() as u64;
+        let pings = self.outcome.pings.iter().filter(|ping| crosses_line(ping)).count() as u64;
         pings.saturating_sub(line.length_s / line.interval_s)
     }
 }
@@ -327,6 +332,7 @@ fn loss_is_announced_in_time_and_blames_no_target() {
         for (site, line) in Line::sites().into_iter().enumerate() {
             let line = Line { loss: (percent, 400..u64::MAX), interval_s, length_s: 800, ..line };
             let mut delays = Vec::new();
+            let mut shown_percents = Vec::new();
             for seed in seeds(4) {
                 let log = line.run(seed);
                 let context = format!("{percent}% every {interval_s}s, site {site}, seed {seed}");
@@ -342,7 +348,11 @@ fn loss_is_announced_in_time_and_blames_no_target() {
                     "{context}: {faults:?}"
                 );
                 assert!(log.longest_streak < 3, "{context}");
+                let shown = log.figures().find_map(|figures| figures.degraded_per_mille).unwrap();
+                shown_percents.push(shown / 10);
             }
+            let shown = shown_percents.iter().sum::<u64>() / shown_percents.len() as u64;
+            assert!(shown.abs_diff(percent) <= percent / 3, "{percent}%: {shown_percents:?}");
             delays.sort_unstable();
             let [median, slowest] = [delays[delays.len() / 2], delays[delays.len() - 1]];
             // In a long series, the line sometimes loses nothing for minutes.
@@ -383,6 +393,11 @@ fn a_line_recovers_five_minutes_after_the_loss_and_the_onset_is_found() {
         assert!((1070..1130).contains(&recovered), "{recovered}");
         let since = log.qualities.iter().find_map(|(_, quality)| quality.degraded).unwrap();
         assert!((200..320).contains(&(since.0 / S)), "{since:?}");
+        let waiting = log.qualities.iter().filter(|(second, _)| (800..recovered).contains(second));
+        for (second, quality) in waiting {
+            let shown = quality.figures.degraded_per_mille.unwrap();
+            assert!((150..350).contains(&shown), "{shown}‰ at {second}s");
+        }
         let traces = log.traces.iter().filter(|(_, path)| path.subjects == [Subject::Line]);
         assert_eq!(traces.count(), 1);
     }
@@ -421,6 +436,8 @@ fn a_limited_router_and_lossy_servers_are_not_a_lossy_line() {
                 assert_eq!(log.changes(), [], "seed {seed}: {line:?}");
                 // A limited router and one lossy server can look like loss for a minute.
                 let last = log.figures().last().unwrap();
+                let is_alone = router_limit_s == 0 && hosts.len() == 1;
+                assert!(!is_alone || log.figures().all(|figures| figures.lost == 0), "{line:?}");
                 let is_unclear = router_limit_s > 0 && hosts.len() == 1 && hosts[0].loss > 0;
                 let is_right = last.lost == 0 || last.unconfirmed || is_unclear;
                 assert!(is_right, "seed {seed}: {last:?} {line:?}");
@@ -446,14 +463,21 @@ fn a_single_point_is_unconfirmed() {
 }
 
 #[test]
-fn outages_are_not_loss() {
-    for interval_s in [1, 10] {
-        for length_s in [4, 12, 45] {
+fn a_short_cut_is_not_loss_and_is_not_placed_beyond_the_provider() {
+    let [smallest, ..] = Line::sites();
+    let mail = Line::new(&THREE_NETWORKS.map(|address| host(address, 993)));
+    let mut mixed = mail.clone();
+    mixed.hosts.push(host("198.51.100.80", 443));
+    for (site, line) in [smallest, mail, mixed].into_iter().enumerate() {
+        for (interval_s, length_s) in
+            [(1, 2), (1, 4), (1, 12), (1, 45), (10, 12), (10, 17), (10, 25), (10, 45), (30, 35)]
+        {
             let cuts = (1..10).map(|count| count * 83..count * 83 + length_s).collect();
-            let [line, ..] = Line::sites();
-            let log = Line { cuts, interval_s, ..line }.run(1);
-            assert_eq!(log.changes(), [], "{length_s}s, every {interval_s}s");
-            assert!(length_s < 45 || log.loss() == 0.0, "every {interval_s}s: {}", log.loss());
+            let log = Line { cuts, interval_s, ..line.clone() }.run(1);
+            let context = format!("site {site}: {length_s}s, every {interval_s}s");
+            assert_eq!((log.changes(), log.loss()), (vec![], 0.0), "{context}");
+            let faults = log.outcome.faults(|findings| findings.line);
+            assert!(faults.iter().all(|fault| fault.0 != Networks), "{context}: {faults:?}");
         }
     }
 }
@@ -480,6 +504,7 @@ fn a_blocked_line_is_down_and_blames_no_target() {
     for (block, has_manager, hosts) in [
         (Block::Portal, true, vec![web.clone(), host(first, 993), host(second, 22)]),
         (Block::Portal, false, vec![web, host(first, 443), host(second, 443), host(third, 443)]),
+        (Block::Portal, true, vec![host(first, 993), host(second, 443)]),
         (Block::TlsPortal, true, vec![host(first, 443), host(second, 443)]),
         (Block::TlsPortal, false, vec![host(first, 443), host(second, 443), host(third, 443)]),
         (Block::Refusal, true, vec![host(first, 80), host(second, 22)]),
@@ -495,6 +520,19 @@ fn a_blocked_line_is_down_and_blames_no_target() {
                 matches!(faults[..], [(Networks, Range { start: 100..=115, end: 250..=265 })]);
             assert!(is_right, "{faults:?} {line:?}");
             assert_eq!(log.changes(), []);
+
+            // The agent restarts while the line is blocked, or after that.
+            let saved = LineState { is_blocked: true, ..LineState::default() };
+            let log = Line { block: (block, 0..250), saved, ..line.clone() }.run(seed);
+            assert!(!log.outcome.blame().contains('x'), "{:?} {line:?}", log.outcome.counted);
+            let faults = log.outcome.faults(|findings| findings.line);
+            let is_right = matches!(faults[..], [(_, Range { start: 0..=16, end: 250..=265 })]);
+            assert!(is_right, "{faults:?} {line:?}");
+            let mut line = Line { block: (block, NEVER), saved, ..line };
+            line.hosts[1].down = ALWAYS;
+            let log = line.run(seed);
+            assert!(log.outcome.counted[1] > 0 && log.outcome.excused[1] == 0, "{line:?}");
+            log.outcome.assert_faults(None, None);
         }
     }
 }

@@ -14,6 +14,7 @@ const NEVER: Range<u64> = 0..0;
 const ALWAYS: Range<u64> = 0..u64::MAX / S;
 
 const NAS: &str = "192.168.1.10";
+const GATEWAY: &str = "192.168.1.1";
 const WEB: &str = "203.0.113.10";
 const ONE_HOSTER: [&str; 3] = ["203.0.113.10", "203.0.113.20", "203.0.113.30"];
 const THREE_NETWORKS: [&str; 3] = ["203.0.113.10", "192.0.2.10", "198.18.0.10"];
@@ -115,7 +116,14 @@ fn observation(target: usize, ip: IpAddr, is_answered: bool, started: Mono) -> O
     }
 }
 
+fn crosses_line(ping: &HopPing) -> bool {
+    ping.ttl > 1 && ping.destination != ip(GATEWAY)
+}
+
 fn home_routers(ping: &HopPing) -> HopReply {
+    if ping.destination == ip(GATEWAY) {
+        return HopReply::Echo(Duration::ZERO);
+    }
     HopReply::TimeExceeded(ip(if ping.ttl == 1 { "192.168.1.1" } else { "198.51.100.1" }))
 }
 
@@ -152,7 +160,8 @@ impl Scenario {
     }
 
     fn reply(&self, ping: &HopPing, second: u64) -> HopReply {
-        if self.lan_down.contains(&second) || (ping.ttl > 1 && self.line_down.contains(&second)) {
+        let is_cut = crosses_line(ping) && self.line_down.contains(&second);
+        if self.lan_down.contains(&second) || is_cut {
             return HopReply::Lost;
         }
         (self.routers)(ping)
@@ -354,6 +363,45 @@ fn a_silent_gateway_is_the_lan_only_if_nothing_answers() {
     let outcome = Scenario { routers, line_down: 100..200, ..Scenario::new(&[NAS, WEB]) }.run();
     assert_eq!(outcome.blame(), "+o");
     outcome.assert_faults(None, Some((Gateway, 100..200)));
+}
+
+#[test]
+fn a_gateway_that_drops_what_it_cannot_route_still_answers() {
+    let routers = |ping: &HopPing| match ping.sent.0 / S {
+        100..200 if ping.destination != ip(GATEWAY) => HopReply::Lost,
+        _ => home_routers(ping),
+    };
+    for addresses in [&[NAS, WEB][..], &[WEB]] {
+        let outcome = Scenario { routers, line_down: 100..200, ..Scenario::new(addresses) }.run();
+        outcome.assert_faults(None, Some((Provider, 100..200)));
+    }
+}
+
+#[test]
+fn a_gateway_that_ignores_pings_to_its_own_address_is_reached_by_ttl() {
+    let routers = |ping: &HopPing| match ping.sent.0 / S {
+        40.. if ping.destination == ip(GATEWAY) => HopReply::Lost,
+        _ => home_routers(ping),
+    };
+    let outcome = Scenario { routers, line_down: 100..200, ..Scenario::new(&[WEB]) }.run();
+    outcome.assert_faults(None, Some((Provider, 100..200)));
+
+    let reach = AddressFilter::parse([].into_iter(), ["192.168.0.0/16"].into_iter()).unwrap();
+    let outcome = Scenario { reach, line_down: 100..200, ..Scenario::new(&[WEB]) }.run();
+    outcome.assert_faults(None, Some((Provider, 100..200)));
+    assert!(outcome.pings.iter().all(|ping| ping.destination == ip(WEB)));
+}
+
+#[test]
+fn a_short_failure_of_the_lan_during_a_cut_counts_against_no_device() {
+    for start in 100..110 {
+        for length in 20..30 {
+            let scenario =
+                Scenario { line_down: 50..300, ..Scenario::new(&[NAS, WEB, DEVICES[1]]) };
+            let outcome = Scenario { lan_down: start..start + length, ..scenario }.run();
+            assert_eq!(outcome.counted, [0; 3], "{length}s from {start}");
+        }
+    }
 }
 
 #[test]
