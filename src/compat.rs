@@ -12,7 +12,7 @@ pub(crate) mod in_root {
     pub use crate::sys::{log, terminal as term};
 
     pub mod network {
-        pub use crate::manager::evaluate::unclassified::*;
+        pub use crate::manager::evaluate::site::unclassified::*;
         pub use crate::probe::schedule::host_no;
     }
 
@@ -600,6 +600,10 @@ pub(crate) mod in_net_listen {
 
 pub(crate) mod in_net_stream {
     pub use crate::net::stream::normalize_timeout as timed_out;
+}
+
+pub(crate) mod in_manager_evaluate {
+    pub use crate::manager::evaluate::site::unclassified;
 }
 
 pub(crate) mod in_packet_loss {

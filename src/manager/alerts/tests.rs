@@ -137,7 +137,7 @@ impl Site {
             if self.link.connected && now.since(self.link.last_seen.unwrap()).as_secs() >= 30 {
                 self.link.connected = false;
                 self.link.since = now;
-                self.link.last_error = "silent for 30s".into();
+                self.link.last_error = "no response".into();
                 board.set_link(&self.name, self.link.clone(), now);
             }
             return;
@@ -332,8 +332,9 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
     assert_eq!(
         world.finish(),
         [
-            "agent branch away: silent for 30s; last public address 198.51.100.2, provider's router \
-             198.51.100.1; the other 2 sites are fine; note: circuit 7715".to_string(),
+            "agent branch away: no response; last public address 198.51.100.2, provider's router \
+             198.51.100.1; the other 2 sites are fine; note: circuit 7715"
+                .to_string(),
             format!(
                 "the line of branch was down for 3m {CAUSE}; agent branch is back; \
                  the path ends after hop 1, 192.168.1.1"
@@ -372,7 +373,7 @@ fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
 fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
     let flapping = "branch is flapping: the line of branch was down for 36s in 3 outages";
     for (last_cut, expected) in [
-        (12, &[flapping, "agent branch is stable again"][..]),
+        (12, &[flapping, "the line of branch was down for 1m48s in 9 outages"][..]),
         (900, &[flapping, "agent branch away", "the line of branch was down for 15m"]),
     ] {
         let mut world = World::new(&["branch"], "");
@@ -513,5 +514,29 @@ fn the_backup_line_is_announced_while_it_is_used_or_afterwards() {
         world.use_provider("198.51.100.1", "198.51.100.77");
         world.restart_manager();
         assert_starts(&world.finish(), expected);
+    }
+}
+
+#[test]
+fn the_status_of_a_site_says_when_the_manager_has_lost_its_own_line() {
+    for (cut, expected) in [(0, "the manager's own network is down"), (1, "no response")] {
+        let mut world = World::new(&["local", "branch"], "");
+        world.sites[cut].cut_at = Some(100);
+        world.run(120);
+        let now = at(world.second);
+        let notes = world.board.snapshot(now).agents[1].notes(now);
+        assert_eq!(notes[0], format!("away 2m: {expected}"));
+    }
+}
+
+#[test]
+fn a_cut_does_not_delay_the_alert_for_a_server_that_was_already_down() {
+    for cut_s in [20, 90] {
+        let mut world = World::new(&["branch"], "");
+        world.sites[0].failing.insert("erp");
+        world.run(30);
+        world.cut(0, cut_s);
+        assert!(world.finish()[0].starts_with("erp down"), "{:?}", world.told);
+        assert_eq!(world.told[0].0, 160);
     }
 }

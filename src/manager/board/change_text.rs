@@ -176,7 +176,10 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Sel
         }
         (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
         (_, Condition::Trouble) => format!("works again{suffix}"),
-        (_, Condition::Flapping) => format!("is stable again{suffix}"),
+        (_, Condition::Flapping) => match site_text::describe_stable(board, agent, change) {
+            Some(text) => return text,
+            None => format!("is stable again{suffix}"),
+        },
         _ => format!("connected{suffix}"),
     };
     if was.condition.is_site_outage() && !is.condition.is_site_outage() {

@@ -105,15 +105,28 @@ pub(super) fn describe_line(board: &Board, agent: AgentNo, change: &Change, now:
 /// Describes a site that keeps going down.
 pub(super) fn describe_flapping(board: &Board, agent: AgentNo, since: Wall) -> String {
     let name = &board.agents[agent].name;
-    let span = Span { from: since, ..Span::ALL };
-    let mut outages = board.agents.site_timeline(agent).outages_within(span);
-    outages.retain(|outage| outage.until < Span::ALL.until);
-    match describe_outages(name, &outages) {
+    match describe_outages_since(board, agent, since) {
         Some(causes) => {
             format!("{name} is flapping: {causes}; further short outages are not reported")
         }
         None => format!("{name} is flapping: its outages are not reported one by one"),
     }
+}
+
+/// Describes the end of flapping, beginning with the number and total length of the outages.
+pub(super) fn describe_stable(board: &Board, agent: AgentNo, change: &Change) -> Option<String> {
+    let name = &board.agents[agent].name;
+    let causes = describe_outages_since(board, agent, change.was.since)?;
+    let length = format_incident_length(change.counted());
+    Some(format!("{causes}; agent {name} is stable again after {length} flapping"))
+}
+
+/// Describes the outages since the time `since` that have ended.
+fn describe_outages_since(board: &Board, agent: AgentNo, since: Wall) -> Option<String> {
+    let mut outages =
+        board.agents.site_timeline(agent).outages_within(Span { from: since, ..Span::ALL });
+    outages.retain(|outage| outage.until < Span::ALL.until);
+    describe_outages(&board.agents[agent].name, &outages)
 }
 
 /// Returns what an alert adds to the description of `change`: the site's addresses, traces and note,

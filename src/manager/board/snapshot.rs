@@ -466,7 +466,10 @@ impl AgentStatus {
         let mut notes = Vec::new();
         if !link.connected {
             let away = format!("away {}", format_age(now.since(link.last_contact())));
-            notes.push(with_cause(&away, &link.last_error));
+            let is_own_fault = self.line.is_manager_offline;
+            let cause =
+                if is_own_fault { "the manager's own network is down" } else { &link.last_error };
+            notes.push(with_cause(&away, cause));
         }
         if self.uplink_down.is_some() {
             notes.push("uplink down".to_string());

@@ -4,8 +4,10 @@
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::text::table::following_table;
 use crate::base::text::{escape, format_list};
-use crate::base::units::format_age;
+use crate::base::time_zone::Zone;
+use crate::base::units::{format_age, format_incident_length};
 use crate::manager::board::{AgentStatus, Snapshot};
 use crate::manager::display::line::{describe_quality, line_facts, line_hints};
 use crate::manager::history::report::site_history;
@@ -36,8 +38,11 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
 
     let now = snapshot.now;
     let window = Span { from: now.before(RECENT), until: now };
-    let site =
-        site_history(core.data(), &core.fleet(), &agent.name, window, core.site_contexts(now))?;
+    let contexts = core.site_contexts(now);
+    let context = contexts.iter().find(|(name, _)| *name == agent.name).cloned();
+    let site = site_history(core.data(), &core.fleet(), &agent.name, window, contexts)?;
+    let (_, context) = context.unwrap_or_default();
+    let disconnections = context.disconnections_without_outage(&site.outages, window);
     let mut incidents = site.incidents(now);
     incidents.reverse();
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
@@ -45,7 +50,8 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
     let mut out = current_state(agent, now);
     out += &incident_table(listed, &snapshot.zone);
     out += &address_table(&site, LISTED_MAX, &snapshot.zone);
-    if incidents.is_empty() {
+    out += &disconnection_table(&disconnections, &snapshot.zone);
+    if incidents.is_empty() && disconnections.is_empty() {
         out += "\nThere was no incident in the last 24 hours.\n";
     } else if !omitted.is_empty() {
         out += &format!(
@@ -61,6 +67,19 @@ pub(super) fn unknown_agent(snapshot: &Snapshot, name: &str) -> Error {
     let names: Vec<&str> = snapshot.agents.iter().map(|agent| agent.name.as_str()).collect();
     let known = if names.is_empty() { "none".to_string() } else { format_list(&names, LISTED_MAX) };
     Error::new(format!("no agent is named {}; the fleet has {known}", escape(name)))
+}
+
+/// Lists the latest disconnections that were no outages, newest first.
+fn disconnection_table(spans: &[Span], zone: &Zone) -> String {
+    let mut rows = Vec::new();
+    for span in spans.iter().rev().take(LISTED_MAX) {
+        rows.push([
+            zone.local(span.from).to_string(),
+            format_incident_length(span.until.since(span.from)),
+            "the agent found no fault at its site".to_string(),
+        ]);
+    }
+    following_table(["DISCONNECTED", "LASTED", "NOTE"], rows)
 }
 
 fn current_state(agent: &AgentStatus, now: Wall) -> String {

@@ -10,7 +10,7 @@
 //! 4. [`quorum`] combines the rows of a target into the target's state.
 //!
 //! [`fleet_timelines`] runs the last two stages for a whole fleet, in the dependency order that
-//! [`layout`] computes. `site` builds the timeline of each agent's uplink, LAN and host. Nothing
+//! [`layout`] computes. `site` gives every verdict on an agent's line, LAN and host. Nothing
 //! here does I/O or reads the clock.
 
 pub(crate) mod behind_line;
@@ -26,4 +26,7 @@ pub mod row;
 pub(crate) mod site;
 pub mod suppression;
 pub mod timeline;
-pub mod unclassified;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_evaluate::*;

@@ -14,7 +14,7 @@ use std::collections::{HashMap, VecDeque};
 use std::iter::Peekable;
 
 use super::row::RowRecord;
-use super::unclassified::{Network, Silence};
+use super::site::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
 use crate::model::config::{Catalogue, CatalogueTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};

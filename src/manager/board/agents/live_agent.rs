@@ -13,6 +13,7 @@ use crate::manager::board::rows::{LiveRow, RowResult, Rows};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
+use crate::manager::evaluate::site::{Anchors, Away, Guess, offline_since};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
@@ -39,6 +40,7 @@ pub(in crate::manager::board) struct LiveAgent {
     pub awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down, while it is down.
     pub uplink_down: Option<Wall>,
+    pub(super) guess: Option<Guess>,
     /// Whether the agent has reported a probe result or a skipped probe since it was last
     /// disconnected.
     pub has_delivered: bool,
@@ -146,28 +148,27 @@ impl LiveAgent {
         self.has_delivered = true;
     }
 
-    /// Updates whether an agent's uplink is considered down.
-    ///
-    /// The uplink is down if all of the agent's anchors (the targets configured to test it) are
-    /// down. If the agent has no anchors, its own report of its network state is used. An uplink
-    /// that is down stays down until there is evidence that it is up.
-    pub(super) fn update_uplink(&mut self, rows: &Rows) {
+    /// Updates the verdict on the agent's uplink from its anchors and its latest keepalive.
+    pub(super) fn refresh_uplink(&mut self, rows: &Rows) {
         let anchors = &rows.layout().anchors[self.no];
-        let (is_up, down_since) = if anchors.is_empty() {
-            // Use the agent's own report. `offline` is the time at which its network went down,
-            // `Some(Wall(0))` if the network is up, or `None` if that is unknown.
-            let offline = self.link.as_ref().and_then(|link| link.offline);
-            (offline == Some(Wall(0)), offline)
-        } else {
-            // Use the raw timelines rather than `FleetTimelines::row`. That method masks failures
-            // while the uplink is down, so its result depends on the uplink state that is being
-            // computed here.
-            let mut states = anchors.iter().map(|row| rows.timelines().measured[*row].state());
-            let is_up = states.any(|state| state.is_responding() == Some(true));
-            (is_up, rows.timelines().uplink_down(self.no))
-        };
+        // Use the raw timelines, because `FleetTimelines::row` masks failures while the uplink is
+        // down.
+        let mut states = anchors.iter().map(|row| rows.timelines().measured[*row].state());
+        let anchors = (!anchors.is_empty()).then(|| Anchors {
+            is_any_responding: states.any(|state| state.is_responding() == Some(true)),
+            down_since: rows.timelines().uplink_down(self.no),
+        });
+        let reported = self.link.as_ref().and_then(|link| link.offline);
+        self.uplink_down = offline_since(self.uplink_down, anchors, reported);
+    }
 
-        self.uplink_down = if is_up { None } else { self.uplink_down.or(down_since) };
+    /// Describes the agent's disconnection, which began at `since`.
+    pub(super) fn away(&self, since: Wall) -> Away {
+        Away {
+            since,
+            noticed_at: self.link.as_ref().map_or(since, |link| link.since),
+            is_apart: self.origin().is_none_or(Origin::is_apart_from_manager),
+        }
     }
 
     /// Returns the change to announce, if the agent's condition differs from the announced one.

@@ -1,12 +1,12 @@
 //! The agents: their connections, the records that they deliver, and their sites.
 
-mod guesses;
 mod holds;
 mod link_state;
 mod live_agent;
 mod origin;
 mod site;
 mod site_alerts;
+mod witnesses;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -18,17 +18,15 @@ use super::clock_step::ClockStep;
 use super::rows::Rows;
 use super::saved::SavedSite;
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
-use crate::manager::evaluate::site::{CurrentLine, SiteTimeline};
+use crate::manager::evaluate::site::{CurrentLine, Guess, SiteTimeline, is_guess};
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition};
-use crate::model::config::{Catalogue, Fleet};
+use crate::model::config::{BUILT_IN, Catalogue, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::{Epoch, Name, Wall};
 use crate::net::link::protocol::TargetNow;
 
-use guesses::Guesses;
-use holds::OwnSite;
 pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(super) use live_agent::LiveAgent;
@@ -43,7 +41,6 @@ pub(super) struct Agents {
     agents: Vec<LiveAgent>,
     indexes: HashMap<Name, AgentNo>,
     sites: Sites,
-    guesses: Guesses,
     is_rehearsal: bool,
 }
 
@@ -160,14 +157,14 @@ impl Agents {
             self.sites.mark_dirty(index);
         }
         agent.link = Some(link);
-        agent.update_uplink(rows);
+        agent.refresh_uplink(rows);
         notice
     }
 
     /// Updates an agent's uplink and site from the current timelines. Returns a line for the event
     /// log if that reveals the cause of a past disconnection.
     pub fn evaluate(&mut self, rows: &Rows, agent: AgentNo, now: Wall) -> Option<String> {
-        self.agents[agent].update_uplink(rows);
+        self.agents[agent].refresh_uplink(rows);
         let notice = self.sites.review_absence(&self.agents, rows, agent, now);
         self.update_site(rows, agent, now);
         notice
@@ -191,14 +188,18 @@ impl Agents {
         next_no: &mut dyn FnMut() -> u64,
         now: Wall,
     ) -> Vec<Change> {
-        let own = OwnSite::new(&self.agents, rows, self.sites.woke_at(), now);
+        let built_in = self.all().find(|index| self[*index].name.as_str() == BUILT_IN);
+        let own = built_in.map(|own| holds::own_site(&self.agents, rows, own, now));
+        self.sites.own = own.unwrap_or_default();
+        let reconnected_at = built_in.map(|own| self[own].resumed_at);
+        let resumed_at = self.sites.woke_at().max(reconnected_at.unwrap_or_default());
         let mut changes = Vec::new();
         for index in self.all() {
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
             changes.extend(alerts.evaluate(&self.sites.current(agent, index, now), next_no, now));
             agent.site = alerts;
-            agent.held_until = holds::held_until(agent, &own, now);
+            agent.held_until = holds::held_until(agent, &self.sites.own, resumed_at, now);
         }
         changes
     }
@@ -248,8 +249,17 @@ impl Agents {
         let agent = &self.agents[index];
         let is_undecided = agent.awaits_results(rows, now)
             || self.sites.view(&self.agents, rows).awaits_cause(index, now)
-            || (!self.is_rehearsal && self.guesses.awaits_witness(&self.agents, agent, now));
+            || (!self.is_rehearsal && self.awaits_witness(agent, now));
         if is_undecided { None } else { self.agents[index].announce(now) }
+    }
+
+    /// Returns whether the agent has only guessed that it has lost its network, and another agent's
+    /// results may soon disprove that.
+    fn awaits_witness(&self, agent: &LiveAgent, now: Wall) -> bool {
+        agent.connected_link().and_then(|link| link.path).is_some_and(is_guess)
+            && !agent.announced.is(Condition::UplinkDown)
+            && !agent.guess.is_some_and(|guess| guess.is_settled(now))
+            && witnesses::candidates(&self.agents, agent).next().is_some()
     }
 
     /// Returns whether the timelines show a change of some agent's uplink that has not been
@@ -265,7 +275,19 @@ impl Agents {
     /// Returns the agents that should now be told that they are wrong to suspect an internet
     /// outage.
     pub fn overrule_guesses(&mut self, rows: &Rows, now: Wall) -> Vec<Name> {
-        self.guesses.overrule(&self.agents, rows, now)
+        let mut overruled = Vec::new();
+        for index in self.all() {
+            let agent = &self.agents[index];
+            let path = agent.connected_link().and_then(|link| link.path);
+            let mut guess =
+                path.and_then(|path| Guess::follow(agent.guess, path, agent.clock(now), now));
+            let collect = |since| witnesses::collect(&self.agents, rows, index, since);
+            if guess.as_mut().is_some_and(|guess| guess.review(collect, now)) {
+                overruled.push(agent.name.clone());
+            }
+            self.agents[index].guess = guess;
+        }
+        overruled
     }
 
     pub fn take_unexplained_absence(&mut self, agent: AgentNo) -> Option<Span> {

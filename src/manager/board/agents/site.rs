@@ -1,13 +1,9 @@
-//! Determines why an agent was disconnected or offline, from the recorded state of its host and
-//! network.
+//! Keeps the recent evidence about each agent's site, and the verdicts that
+//! [`evaluate::site`](crate::manager::evaluate::site) draws from it.
 //!
 //! The cause of a disconnection is in the backlog of records that the agent delivers when it
 //! reconnects. The reconnection is therefore announced only after that backlog has arrived, or
 //! after a short timeout.
-//!
-//! If the records show no fault, either the manager was unreachable, or the agent's internet
-//! connection failed and the agent had no way to detect it. This module tells the two cases apart
-//! by checking what happened to the other agents at the time.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -20,11 +16,11 @@ use super::site_alerts::SiteNow;
 use crate::base::units::AddressScope;
 use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::Rows;
-use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Absence, CurrentLine, LineLink, LineState, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause,
-    SiteContext, SiteOutage, SiteRecords, SiteTimeline, describe_evidence, network_faults,
+    Absence, CurrentLine, Disconnection, LineLink, LineState, ONGOING, OtherAgent, OwnSite,
+    RESTART_MAX, RowHistory, SiteCause, SiteContext, SiteOutage, SiteRecords, SiteTimeline,
+    describe_evidence, network_faults,
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
@@ -73,6 +69,8 @@ pub(super) struct Sites {
     sites: Vec<LiveSite>,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
+    /// The manager's own site, as of the last evaluation.
+    pub own: OwnSite,
 }
 
 impl Sites {
@@ -164,7 +162,10 @@ impl Sites {
         if let Some(quality) = status.as_mut().and_then(|status| status.quality.as_mut()) {
             quality.degraded = quality.degraded.map(agent.clock(now));
         }
+        let lost = link.filter(|link| !link.connected);
         let link = LineLink {
+            is_manager_offline: lost
+                .is_some_and(|link| self.own.explains(agent.away(link.last_contact()))),
             is_connected: agent.connected_link().is_some(),
             offline_since: agent.uplink_down,
             is_lan_down: link.and_then(|link| link.path).is_some_and(|path| path.lan.is_some()),
@@ -234,8 +235,8 @@ impl Sites {
         let link = agent.connected_link().filter(|link| has_caught_up(agent, link, now))?;
         let span = Span { from, until: link.since };
         let length = span.until.since(span.from);
-        let is_unexplained =
-            length >= SIGNIFICANT && self.view(agents, rows).is_unexplained(index, span, now);
+        let is_unexplained = length >= RESTART_MAX
+            && self.view(agents, rows).disconnection(index, span, now).is_unexplained();
 
         let site = &mut self.sites[index];
         site.lost_at = None;
@@ -287,98 +288,39 @@ impl SitesView<'_> {
             && now.since(link.since) < CAUSE_WITHIN
     }
 
-    /// Returns whether an agent's disconnection during `span` suggests an unrecorded outage at its
-    /// location.
-    ///
-    /// Returns `false` if an outage is already recorded for `span`. Otherwise, returns `true` if
-    /// the agent stopped probing. If it kept probing, returns `true` unless there is evidence that
-    /// its internet connection worked, or that the manager itself was suspended or offline.
-    fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
-        let timeline = self.site_timeline(index, now);
-        if !timeline.outages_within(span).is_empty() {
-            return false;
-        }
-        // Treat a gap in the results as a pause in probing only if no records were lost. Otherwise,
-        // the agent may have kept probing and later had to delete the results.
-        let has_all_records = timeline.running.iter().any(|running| {
-            running.from <= span.from && span.until <= running.until.after(SIGNIFICANT)
+    /// Collects the evidence about an agent's disconnection during `span`.
+    fn disconnection(&self, index: AgentNo, span: Span, now: Wall) -> Disconnection<'_> {
+        let agent = &self.agents[index.0];
+        let rows = self.rows.of_agent(index).map(|row| RowHistory {
+            timeline: &self.rows.timelines().measured[row],
+            interval: self.rows[row].target.interval,
+            is_public: self.rows[row].scope() == Some(AddressScope::Public),
         });
-        if has_all_records && self.has_paused(index, span) {
-            return true;
-        }
-        !self.had_working_line(index, span) && !self.was_manager_away(index, span, now)
-    }
 
-    /// Returns whether an agent stopped probing for at least half of `span`, for example because
-    /// its host was asleep.
-    fn has_paused(&self, index: AgentNo, span: Span) -> bool {
-        let rows = self.rows.of_agent(index);
-        // Look for a gap in the results of the most frequently probed target. Targets with longer
-        // intervals may not have missed a probe while the agent was paused.
-        let Some(row) = rows.min_by_key(|row| self.rows[*row].target.interval) else {
-            return false;
-        };
-        self.rows.timelines().measured[row].periods().any(|(period, state)| {
-            let gap = period.overlap(span).filter(|_| state == State::Stale);
-            gap.is_some_and(|gap| gap.until.since(gap.from) >= span.until.since(span.from) / 2)
-        })
-    }
-
-    /// Returns whether there is evidence that an agent's internet connection worked throughout
-    /// `span`. The caller must already have checked that the agent recorded no outage in that
-    /// period.
-    fn had_working_line(&self, index: AgentNo, span: Span) -> bool {
-        let Some(link) = &self.agents[index.0].link else { return false };
-        let mut public_rows = self
-            .rows
-            .of_agent(index)
-            .filter(|row| self.rows[*row].scope() == Some(AddressScope::Public));
-
-        // The agent recorded no outage, so assume that its internet connection worked, provided
-        // that the agent could have detected one. To detect an outage, it needs a router to ping,
-        // and a target or manager with a public address.
-        let has_public_peer =
-            public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
-        if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
-            return true;
-        }
-        public_rows.any(|row| {
-            let timeline = &self.rows.timelines().measured[row];
-            let mut periods =
-                timeline.periods().filter(|(period, _)| period.overlap(span).is_some());
-            timeline.at(span.from).is_some_and(|state| state.is_responding() == Some(true))
-                && periods.all(|(_, state)| state.is_responding() == Some(true))
-        })
-    }
-
-    /// Returns whether the agent's disconnection during `span` seems to have been caused by the
-    /// manager being asleep or offline.
-    fn was_manager_away(&self, index: AgentNo, span: Span, now: Wall) -> bool {
-        if self.sites.woke_at > span.from {
-            return true;
-        }
-        let mut others_lost = false;
-        let mut others_stayed = false;
+        let mut own_site = None;
+        let mut others = Vec::new();
         for other in AgentNo::all(self.agents).filter(|other| *other != index) {
-            let agent = &self.agents[other.0];
-            if agent.name.as_str() == BUILT_IN {
-                // The built-in agent runs on the manager's host. If it had an outage during `span`,
-                // the manager was offline too.
-                if !self.site_outages(other, span, now).is_empty() {
-                    return true;
-                }
-            } else if agent.connected_link().is_some_and(|link| link.since <= span.from) {
-                others_stayed = true;
-            } else {
-                let reviewed = self.site(other).absences.iter().map(|absence| absence.span.from);
-                let mut lost_at = reviewed.chain(self.site(other).lost_at);
-                others_lost |=
-                    lost_at.any(|at| at.since(span.from).max(span.from.since(at)) < SIGNIFICANT);
+            if self.agents[other.0].name.as_str() == BUILT_IN {
+                own_site = Some(self.site_timeline(other, now));
+                continue;
             }
+            let reviewed = self.site(other).absences.iter().map(|absence| absence.span.from);
+            others.push(OtherAgent {
+                connected_since: self.agents[other.0].connected_link().map(|link| link.since),
+                lost_at: reviewed.chain(self.site(other).lost_at).collect(),
+            });
         }
-        // Blame the manager if another agent disconnected at about the same time, and no remote
-        // agent stayed connected.
-        others_lost && !others_stayed
+        let path = agent.link.as_ref().and_then(|link| link.path);
+        Disconnection {
+            span,
+            site: self.site_timeline(index, now),
+            rows: rows.collect(),
+            has_routers: path.is_some_and(|path| !path.guessing),
+            is_outside: agent.origin().is_some_and(Origin::is_outside),
+            woke_at: self.sites.woke_at,
+            own_site,
+            others,
+        }
     }
 
     /// Returns the periods within `span` in which an agent, its host or its network was down.

@@ -1,6 +1,7 @@
 //! Tests what is announced about a site's outages, and which targets are ambiguous between networks.
 
 use super::*;
+use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;
 use crate::model::{PathEvidence, PathFault, PathState};
 
@@ -46,7 +47,7 @@ impl Play {
             link.connected = false;
             link.since = at(130);
             link.last_seen = Some(at(100));
-            link.last_error = "silent for 30 s".to_string();
+            link.last_error = "no response".to_string();
         });
     }
 
@@ -202,6 +203,26 @@ fn a_connected_agent_names_the_part_of_its_network_that_is_down() {
             format!("the line of a was down for 40s {evidence}; agent a has its network again"),
         ]
     );
+}
+
+#[test]
+fn a_manager_without_a_line_to_watch_is_not_said_to_be_guessing() {
+    for (agent, own_address, prober, expected) in [
+        ("local", "192.168.1.5", "local", true),
+        ("local", "203.0.113.99", "local", false),
+        ("local", "192.168.1.5", "b", false),
+        ("a", "203.0.113.99", "a", true),
+    ] {
+        let mut play = Play::new(&[agent, "b"], &["web"], MAJORITY).only("web", prober);
+        let addresses = LineAddresses { lan: own_address.parse().ok(), ..LineAddresses::default() };
+        let evidence = LineEvidence::Addresses(addresses);
+        let body =
+            Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence };
+        play.board.record(&name(agent), E, &Record { seq: 1, at: at(1), body }, |at| at, at(1));
+        play.change_link(agent, 2, |link| link.path = GUESSING);
+        let is_guessing = play.board.snapshot(at(2)).agents[0].is_guessing;
+        assert_eq!(is_guessing, expected, "{agent} at {own_address}, probed by {prober}");
+    }
 }
 
 #[test]

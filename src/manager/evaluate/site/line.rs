@@ -59,6 +59,8 @@ pub(crate) struct CurrentLine {
     pub needs_public_target: bool,
     /// Whether the agent's `ping` can't trace paths.
     pub cannot_trace: bool,
+    /// Whether the agent is disconnected because the manager's own network is down.
+    pub is_manager_offline: bool,
 }
 
 /// What the connection to an agent shows about its line.
@@ -72,6 +74,34 @@ pub(crate) struct LineLink {
     pub status: Option<LineStatus>,
     /// The public address from which the agent last connected.
     pub origin: Option<IpAddr>,
+    /// Whether the manager's own site [explains](super::OwnSite::explains) the disconnection.
+    pub is_manager_offline: bool,
+}
+
+/// The current state of an agent's anchors, the targets that are configured to test its line.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Anchors {
+    pub is_any_responding: bool,
+    /// Since when all of them have been down, if they are.
+    pub down_since: Option<Wall>,
+}
+
+/// Returns when a site lost its network, or `None` if it has it. `previous` is the last verdict,
+/// and an outage lasts until there is evidence of its end.
+///
+/// An agent's anchors decide if it has any, and otherwise what it has `reported`: the time at which
+/// its network went down, `Wall(0)` if the network is up, or `None` if that is unknown.
+pub(crate) fn offline_since(
+    previous: Option<Wall>,
+    anchors: Option<Anchors>,
+    reported: Option<Wall>,
+) -> Option<Wall> {
+    match anchors {
+        Some(anchors) if anchors.is_any_responding => None,
+        Some(anchors) => previous.or(anchors.down_since),
+        None if reported == Some(Wall(0)) => None,
+        None => previous.or(reported),
+    }
 }
 
 impl CurrentLine {
@@ -113,6 +143,7 @@ impl CurrentLine {
                 && unfinished.is_none()
                 && link.offline_since.is_none(),
             cannot_trace: status.is_some_and(|status| status.cannot_trace),
+            is_manager_offline: link.is_manager_offline,
         }
     }
 }
@@ -406,7 +437,7 @@ impl LineRecords {
     }
 
     /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
-    /// is degraded, the time before the loss began is left out.
+    /// is degraded, the loss is the one for which it is, also during the wait for its recovery.
     fn current_quality(&self, unfinished: Option<LineQuality>, now: Wall) -> QualitySummary {
         let degraded_since = self.degraded_since().or(unfinished.and_then(|last| last.degraded));
         let from = now.before(RECENT).max(degraded_since.unwrap_or_default());
@@ -416,6 +447,10 @@ impl LineRecords {
         }
         if let Some(quality) = &unfinished {
             summary.add(quality);
+        }
+        let latest = unfinished.iter().chain(self.recent.back().map(|(_, quality)| quality));
+        if let Some(per_mille) = latest.filter_map(|quality| quality.degraded_per_mille).next() {
+            summary.confirmed = Ratio(per_mille, 1000);
         }
         summary
     }
@@ -610,6 +645,39 @@ mod tests {
         }
         let summary = records.current_quality(Some(quality(10, 2)), minute(10));
         assert_eq!(summary.loss().hundredths(), Some(1_000));
+    }
+
+    #[test]
+    fn a_degraded_line_shows_the_loss_for_which_it_is_degraded() {
+        let mut records = LineRecords::default();
+        let degraded = |per_mille| LineQuality {
+            degraded: Some(minute(1)),
+            degraded_per_mille: Some(per_mille),
+            ..quality(100, 12)
+        };
+        records.apply(&LineEvidence::Quality(degraded(300)), minute(2), 0);
+        for (unfinished, hundredths) in [(quality(10, 0), 3_000), (degraded(280), 2_800)] {
+            let summary = records.current_quality(Some(unfinished), minute(3));
+            assert_eq!(summary.loss().hundredths(), Some(hundredths));
+        }
+    }
+
+    #[test]
+    fn a_site_is_offline_until_its_anchors_or_its_agent_show_otherwise() {
+        let [earlier, later, up] = [minute(1), minute(2), Wall(0)].map(Some);
+        let anchors =
+            |is_any_responding, down_since| Some(Anchors { is_any_responding, down_since });
+        for (previous, anchors, reported, expected) in [
+            (None, None, later, later),
+            (earlier, None, None, earlier),
+            (earlier, None, up, None),
+            (None, anchors(false, None), later, None),
+            (None, anchors(false, later), up, later),
+            (earlier, anchors(false, None), up, earlier),
+            (earlier, anchors(true, None), later, None),
+        ] {
+            assert_eq!(offline_since(previous, anchors, reported), expected, "{anchors:?}");
+        }
     }
 
     #[test]

@@ -18,9 +18,23 @@
 //!
 //! The timeline also lists the periods in which the [`line`](mod@line) was degraded or replaced by
 //! the backup line. Alerts, `status`, the page and reports all read it.
+//!
+//! The manager judges a site nowhere else. The board only collects the evidence for these modules,
+//! and announces their verdicts:
+//!
+//! | module | question |
+//! |---|---|
+//! | [`records`] | which outages do the agent's records show? |
+//! | [`line`](mod@line) | what is the state of the line now? |
+//! | [`absence`] | was a disconnection the fault of the site or of the manager? |
+//! | [`guess`] | does another site disprove an outage that the agent has only guessed? |
+//! | [`unclassified`] | did the network cause the failures of an agent that is too old to tell? |
 
+mod absence;
+mod guess;
 mod line;
 mod records;
+pub mod unclassified;
 
 use std::time::Duration;
 
@@ -33,9 +47,11 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{PathEvidence, Versioned, Wall};
 
+pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
+pub(crate) use guess::{Guess, Witness, is_guess};
 pub(crate) use line::{
-    CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss, QualitySummary, describe_trace,
-    trace_during,
+    Anchors, CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss, QualitySummary,
+    describe_trace, offline_since, trace_during,
 };
 pub(crate) use records::{SiteRecords, network_faults};
 
@@ -154,11 +170,24 @@ pub(crate) struct SiteContext {
 }
 
 impl SiteContext {
+    /// Returns the long disconnections that ended within `window` and that none of `outages`
+    /// overlaps, oldest first. The manager may have been unreachable, but a blocked line looks the
+    /// same to an agent that has too few public targets.
+    pub fn disconnections_without_outage(&self, outages: &[SiteOutage], window: Span) -> Vec<Span> {
+        let mut spans: Vec<Span> = self.absences.iter().map(|absence| absence.span).collect();
+        spans.retain(|span| {
+            window.contains(span.until)
+                && span.until.since(span.from) >= SIGNIFICANT
+                && outages.iter().all(|outage| outage.within(*span).is_none())
+        });
+        spans
+    }
+
     /// Discards the agent's ongoing disconnection if it can be blamed on an outage of the manager's
     /// own network. `since` is the start of that outage.
     pub fn excuse_disconnection(&mut self, since: Wall) {
         self.absences.retain(|absence| {
-            absence.span.until != ONGOING || absence.span.from.after(SIGNIFICANT) < since
+            absence.span.until != ONGOING || !absence::is_caused_by(absence.span.from, since)
         });
     }
 }

@@ -413,3 +413,16 @@ fn a_spliced_timeline_keeps_an_outage_whole() {
     assert_eq!(outages(&spliced), "line 10-20, line 40-120");
     assert_eq!(spliced.running, [span(0, 200)]);
 }
+
+#[test]
+fn a_long_disconnection_that_was_no_outage_is_still_listed() {
+    let span = |from_s: u64, until_s: u64| Span {
+        from: Wall(from_s * 1000),
+        until: Wall(until_s.saturating_mul(1000)),
+    };
+    let spans = [span(0, 50), span(100, 110), span(200, 260), span(300, 400), span(500, u64::MAX)];
+    let absences = spans.map(|span| Absence { span, follows_contact: true, is_unexplained: false });
+    let context = SiteContext { absences: absences.to_vec(), ..SiteContext::default() };
+    let outages = [SiteOutage::new(span(205, 255), SiteCause::Line)];
+    assert_eq!(context.disconnections_without_outage(&outages, span(60, 600)), [span(300, 400)]);
+}

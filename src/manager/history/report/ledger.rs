@@ -43,7 +43,7 @@ words! {
 impl UnobservedCause {
     pub(super) fn description(self) -> &'static str {
         match self {
-            UnobservedCause::Line => "line down",
+            UnobservedCause::Line => "line or LAN down",
             UnobservedCause::Host => "host off",
             UnobservedCause::Agent => "agent stopped",
             UnobservedCause::Dependency => "behind a failed dependency",

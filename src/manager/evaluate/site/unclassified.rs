@@ -420,6 +420,18 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_removed_target_gives_up_its_undecided_failures() {
+        let mut network: Network<u64, &str> = Network::default();
+        for (target, result) in [(1, "kept"), (2, "removed")] {
+            let distance = AddressScope::Public;
+            network.silent(Silence { target, host: target, distance, began: Mono(S) }, result);
+        }
+        assert_eq!(network.forget(|target| *target == 2), ["removed"]);
+        assert_eq!(network.waiting().collect::<Vec<_>>(), [&"kept"]);
+        assert_eq!(network.state(), NetworkState { fails: None, is_open: true, has_worked: false });
+    }
+
     /// Sites, the line, the cable and single hosts fail at random, for some seconds each.
     #[test]
     fn each_failure_is_put_down_to_what_failed() {

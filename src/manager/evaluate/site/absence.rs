@@ -1,0 +1,181 @@
+//! Decides who is to blame when an agent is disconnected: its site or the manager.
+//!
+//! The cause is usually in the backlog that the agent delivers when it reconnects. If those records
+//! show no fault, either the manager was unreachable, or the agent's line failed and the agent had
+//! no way to detect it. What happened to the other agents at the time tells the two cases apart.
+
+use std::time::Duration;
+
+use super::{SIGNIFICANT, SiteTimeline};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::timeline::Timeline;
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+
+/// How long after an agent's last message its connection may still have worked.
+const CONTACT_SPACING: Duration = Duration::from_secs(15);
+
+/// The evidence about a disconnection that has ended, once the agent has delivered its backlog.
+pub(crate) struct Disconnection<'a> {
+    pub span: Span,
+    /// The timeline of the agent's site.
+    pub site: SiteTimeline,
+    pub rows: Vec<RowHistory<'a>>,
+    /// Whether the agent has a router to ping.
+    pub has_routers: bool,
+    /// Whether the agent connects from outside the manager's network.
+    pub is_outside: bool,
+    /// When the manager's host last woke from sleep.
+    pub woke_at: Wall,
+    /// The timeline of the built-in agent's site, which is the manager's.
+    pub own_site: Option<SiteTimeline>,
+    pub others: Vec<OtherAgent>,
+}
+
+/// What the agent has measured for one of its targets.
+pub(crate) struct RowHistory<'a> {
+    pub timeline: &'a Timeline,
+    pub interval: Duration,
+    pub is_public: bool,
+}
+
+/// The connection of another remote agent.
+pub(crate) struct OtherAgent {
+    /// When its current connection began, or `None` if it is disconnected.
+    pub connected_since: Option<Wall>,
+    /// The starts of its recent disconnections.
+    pub lost_at: Vec<Wall>,
+}
+
+impl Disconnection<'_> {
+    /// Returns whether the disconnection suggests an outage of the site that no record shows.
+    ///
+    /// It does if the agent stopped probing. If it kept probing, it does unless there is evidence
+    /// that its line worked, or that the manager itself was suspended or offline.
+    pub fn is_unexplained(&self) -> bool {
+        let Span { from, until } = self.span;
+        if until.since(from) < SIGNIFICANT || !self.site.outages_within(self.span).is_empty() {
+            return false;
+        }
+        // Treat a gap in the results as a pause in probing only if no records were lost. Otherwise,
+        // the agent may have kept probing and later had to delete the results.
+        let mut running = self.site.running.iter();
+        let has_all_records = running
+            .any(|running| running.from <= from && until <= running.until.after(SIGNIFICANT));
+        if has_all_records && self.has_paused() {
+            return true;
+        }
+        !self.had_working_line() && !self.was_manager_away()
+    }
+
+    /// Returns whether the agent stopped probing for at least half of the time, for example because
+    /// its host was asleep.
+    fn has_paused(&self) -> bool {
+        // Targets with longer intervals may not have missed a probe while the agent was paused.
+        let Some(row) = self.rows.iter().min_by_key(|row| row.interval) else { return false };
+        let half = self.span.until.since(self.span.from) / 2;
+        row.timeline.periods().any(|(period, state)| {
+            let gap = period.overlap(self.span).filter(|_| state == State::Stale);
+            gap.is_some_and(|gap| gap.until.since(gap.from) >= half)
+        })
+    }
+
+    /// Returns whether the line worked throughout, given that the agent recorded no outage.
+    fn had_working_line(&self) -> bool {
+        let mut public_rows = self.rows.iter().filter(|row| row.is_public).peekable();
+        // With a router to ping and a public peer, the agent would have detected an outage.
+        if self.has_routers && (self.is_outside || public_rows.peek().is_some()) {
+            return true;
+        }
+        public_rows.any(|RowHistory { timeline, .. }| {
+            let mut periods =
+                timeline.periods().filter(|(period, _)| period.overlap(self.span).is_some());
+            timeline.at(self.span.from).is_some_and(|state| state.is_responding() == Some(true))
+                && periods.all(|(_, state)| state.is_responding() == Some(true))
+        })
+    }
+
+    /// Returns whether the manager was asleep or had an outage, or has lost another agent at about
+    /// the same time and kept none.
+    fn was_manager_away(&self) -> bool {
+        let from = self.span.from;
+        let had_outage =
+            self.own_site.as_ref().is_some_and(|own| !own.outages_within(self.span).is_empty());
+        let has_kept_another =
+            self.others.iter().any(|other| other.connected_since.is_some_and(|at| at <= from));
+        let mut losses = self.others.iter().flat_map(|other| &other.lost_at);
+        let has_lost_another = losses.any(|at| at.since(from).max(from.since(*at)) < SIGNIFICANT);
+        self.woke_at > from || had_outage || (has_lost_another && !has_kept_another)
+    }
+}
+
+/// An agent that is disconnected now.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Away {
+    /// The time of its last message.
+    pub since: Wall,
+    /// When the manager noticed that the connection had ended.
+    pub noticed_at: Wall,
+    /// Whether it may be at another location than the manager.
+    pub is_apart: bool,
+}
+
+/// What is known about the manager's own ability to reach its agents.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct OwnSite {
+    /// When the built-in agent lost its network, while that lasts.
+    pub offline_since: Option<Wall>,
+    pub is_lan_down: bool,
+    /// When the manager's line last worked, or `None` if nothing would detect its failure.
+    pub confirmed_at: Option<Wall>,
+}
+
+impl OwnSite {
+    /// How long the built-in agent may take to detect that its line is down.
+    pub const DETECTED_WITHIN: Duration = Duration::from_secs(60);
+
+    /// Returns whether an ongoing outage of the manager's network is why an agent is away.
+    pub fn explains(&self, away: Away) -> bool {
+        self.is_needed_by(away) && self.offline_since.is_some_and(|at| is_caused_by(away.since, at))
+    }
+
+    /// Returns the time until which such an outage may still come to light, if it may at all.
+    pub fn may_explain_until(&self, away: Away) -> Option<Wall> {
+        let Away { since, noticed_at, .. } = away;
+        let is_unconfirmed = self.confirmed_at.is_some_and(|at| at < since.after(CONTACT_SPACING));
+        // An agent that closed its connection itself was still reachable.
+        let has_timed_out = noticed_at.since(since) > CONTACT_SPACING;
+        (is_unconfirmed && has_timed_out && self.is_needed_by(away))
+            .then(|| since.after(OwnSite::DETECTED_WITHIN))
+    }
+
+    fn is_needed_by(&self, away: Away) -> bool {
+        self.is_lan_down || away.is_apart
+    }
+}
+
+/// Returns whether a disconnection began late enough to be due to an outage of the manager's network.
+pub(super) fn is_caused_by(away_since: Wall, offline_since: Wall) -> bool {
+    away_since.after(SIGNIFICANT) >= offline_since
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_managers_outage_explains_only_the_agents_that_it_can_have_cut_off() {
+        for (what, since_s, is_apart, is_lan_down, expected) in [
+            ("another site", 95, true, false, true),
+            ("a site that was away before", 60, true, false, false),
+            ("an agent in the same LAN", 95, false, false, false),
+            ("the same, while the LAN is down", 95, false, true, true),
+        ] {
+            let offline_since = Some(Wall(100_000));
+            let own = OwnSite { offline_since, is_lan_down, confirmed_at: None };
+            let away = Away { since: Wall(since_s * 1000), noticed_at: Wall(130_000), is_apart };
+            assert_eq!(own.explains(away), expected, "{what}");
+            assert!(!OwnSite { offline_since: None, ..own }.explains(away), "{what}");
+        }
+    }
+}

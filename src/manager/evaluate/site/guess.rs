@@ -1,0 +1,92 @@
+//! Corrects agents that wrongly conclude that their internet connection is down.
+//!
+//! An agent that has no gateway or ISP router to ping assumes that its connection is down when
+//! several addresses stop responding together. If an agent at another location sees the same
+//! targets fail while both agents stay connected to the manager, the targets are at fault instead.
+//! The manager then tells the agent to retract its conclusion. Results that the agent has already
+//! recorded are left unchanged, so a stored result never has to be reinterpreted.
+
+use std::time::Duration;
+
+use crate::model::{PathEvidence, PathState, Wall};
+
+/// Minimum number of targets that two agents at different locations must both fail to reach. Below
+/// this number, the failures are not taken as evidence that the targets, rather than an agent's
+/// internet connection, are at fault.
+const SHARED_MIN: usize = 2;
+/// How often to compare an agent's suspected internet outage with the results of other agents,
+/// which may disprove it.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the manager reminds an agent that its internet connection works, while the agent
+/// wrongly suspects an outage. The agent trusts each reminder only for a limited time.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
+/// How long to delay announcing a suspected outage of an agent's internet connection, so that
+/// agents at other locations can disprove it.
+const WITNESS_WITHIN: Duration = Duration::from_secs(10);
+
+/// An agent's unconfirmed suspicion that its internet connection is down.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Guess {
+    /// When the agent's internet connection appeared to go down.
+    since: Wall,
+    /// When the manager learned that the agent suspects an outage of its internet connection.
+    reported_at: Wall,
+    review_at: Wall,
+    is_overruled: bool,
+}
+
+/// How a connected agent at another location fares with the targets that fail for the guessing
+/// agent. Only results from after the start of the suspected outage count, because they prove that
+/// this agent has stayed connected.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Witness {
+    pub failing: usize,
+    pub reached: usize,
+}
+
+/// Returns whether `path` has an outage of the line that is only a guess.
+pub(crate) fn is_guess(path: PathState) -> bool {
+    path.line.is_some_and(|fault| fault.evidence == PathEvidence::Guess)
+}
+
+impl Guess {
+    /// Returns the outage that a connected agent suspects, if any. `path` is its latest report, whose
+    /// times `manager_time` converts.
+    ///
+    /// An agent stops reporting a guess once it has been overruled. The guess is kept for as long as
+    /// the agent has no router to ping, so that the manager keeps reviewing it, and keeps telling the
+    /// agent that its line works.
+    pub fn follow(
+        previous: Option<Guess>,
+        path: PathState,
+        manager_time: impl Fn(Wall) -> Wall,
+        now: Wall,
+    ) -> Option<Guess> {
+        let Some(fault) = path.line.filter(|_| is_guess(path)) else {
+            return previous.filter(|guess| guess.is_overruled && path.guessing);
+        };
+        let since = manager_time(fault.since);
+        let new = Guess { since, reported_at: now, review_at: now, is_overruled: false };
+        Some(Guess { since, ..previous.unwrap_or(new) })
+    }
+
+    /// Reviews the guess if that is due, and returns whether to tell the agent now that it is wrong.
+    /// `witnesses` collects the evidence since a given time.
+    pub fn review(&mut self, witnesses: impl FnOnce(Wall) -> Vec<Witness>, now: Wall) -> bool {
+        // A review that is more than `REPEAT_INTERVAL` away means that the clock was set back.
+        if now < self.review_at && self.review_at.since(now) <= REPEAT_INTERVAL {
+            return false;
+        }
+        self.is_overruled = witnesses(self.since)
+            .iter()
+            .any(|witness| witness.failing >= SHARED_MIN && witness.failing > witness.reached);
+        self.review_at =
+            now.after(if self.is_overruled { REPEAT_INTERVAL } else { REVIEW_INTERVAL });
+        self.is_overruled
+    }
+
+    /// Returns whether the other agents have had enough time to disprove the guess.
+    pub fn is_settled(self, now: Wall) -> bool {
+        now.since(self.reported_at) >= WITNESS_WITHIN
+    }
+}
