@@ -57,6 +57,12 @@ impl HeartbeatRoute {
         request.path.starts_with(PATH_PREFIX)
     }
 
+    /// Returns the secret in a request's path, and the part of the path after it.
+    pub fn split_path(request: &Request) -> (&str, &str) {
+        let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
+        rest.split_once('/').unwrap_or((rest, ""))
+    }
+
     /// Passes a job's check-in to the agent, and returns the HTTP response once the heartbeat's
     /// state has been saved.
     pub fn answer(&self, request: &Request) -> Reply {
@@ -64,8 +70,7 @@ impl HeartbeatRoute {
             return Reply::text(405, "only GET, HEAD and POST are allowed here")
                 .with_header("Allow", "GET, HEAD, POST");
         }
-        let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
-        let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
+        let (secret, suffix) = HeartbeatRoute::split_path(request);
         let check_in = parse_check_in(suffix, request);
         // Verify the secret even if the request is no check-in, so that an unknown secret always
         // gets a 404. `CheckIn::Start` changes no state.

@@ -219,14 +219,7 @@ fn message(
         manager: manager.clone(),
         test: false,
         listed_max: None,
-        events: vec![AlertEvent {
-            change,
-            address: None,
-            why: None,
-            text,
-            agents: Vec::new(),
-            labels: None,
-        }],
+        events: vec![AlertEvent::new(change, text)],
     }
 }
 

@@ -44,6 +44,8 @@ words! {
     pub enum Cause {
         Maintenance = "maintenance",
         Silence = "silence",
+        /// The target is not probed at all. This is never the cause of a [`MutePeriod`].
+        Paused = "paused",
     }
 }
 

@@ -100,6 +100,30 @@ fn a_job_reports_its_exit_code_to_the_url_that_add_prints() {
 }
 
 #[test]
+fn a_paused_heartbeat_keeps_its_url_and_resumes_waiting() {
+    let fleet = |paused: bool| {
+        format!(r#"{{"targets":[{{"name":"backup","heartbeat":"1d","paused":{paused}}}]}}"#)
+    };
+    let site = Site::new(1);
+    write_fleet(&site, &fleet(false));
+    let _manager = serve_http(&site);
+    let url = Url::of(&site, "backup");
+    url.call("/3");
+    wait_for_state(&site, "backup", "down");
+
+    write_fleet(&site, &fleet(true));
+    wait_for_output(&site, &["status", "--json"], r#""paused":true"#);
+    wait_for_state(&site, "backup", "unknown");
+    get(url.server, &url.path).status(200).has("paused");
+    get(url.server, &format!("{}0", url.path)).status(404);
+
+    write_fleet(&site, &fleet(false));
+    wait_for_output(&site, &["status"], "waiting for the first heartbeat");
+    url.call("");
+    wait_for_state(&site, "backup", "up");
+}
+
+#[test]
 fn a_cron_schedule_gets_the_zone_of_its_group_or_fleet() {
     let site = Site::new(1);
     write_fleet(

@@ -53,6 +53,8 @@ pub(super) struct Observer<'a> {
     /// to it and no other alert already explains the problem.
     pub spots: &'a [BlindSpot<'a>],
     pub sight: &'a dyn Fn(&Name) -> Visibility,
+    /// Returns a target's title, or else its name.
+    pub title: &'a dyn Fn(&Name) -> String,
     pub group_wait: Duration,
     pub now: Wall,
 }
@@ -186,7 +188,7 @@ impl Incident {
 
     fn names(&self, observer: &Observer<'_>, is_named: fn(Visibility) -> bool) -> Option<String> {
         let targets = self.targets.iter().filter(|target| is_named((observer.sight)(target)));
-        let names: Vec<&str> = targets.map(Name::as_str).collect();
+        let names: Vec<String> = targets.map(observer.title).collect();
         (!names.is_empty()).then(|| format_list(&names, TARGETS_NAMED_MAX))
     }
 }

@@ -59,7 +59,7 @@ pub enum Visibility {
     /// it yet.
     Lost,
     Muted,
-    /// The target is no longer in the fleet.
+    /// The target is no longer in the fleet, or is paused.
     Removed,
 }
 
@@ -187,7 +187,9 @@ impl<'a> BlindSpots<'a> {
             };
         };
         let target = &self.targets[index];
-        if target.muted.is_some() {
+        if self.rows.is_paused(index) {
+            Visibility::Removed
+        } else if target.muted.is_some() {
             Visibility::Muted
         } else if self.rows.is_reported(index)
             && target.lost_at.is_none()

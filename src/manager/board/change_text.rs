@@ -16,6 +16,7 @@ use super::shared_agent::{VisibleTrouble, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
 use super::targets::describe_partial_outage;
+use super::titles::Titles;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_duration, format_incident_length, format_latency};
@@ -30,14 +31,16 @@ use crate::model::{Name, Rules, Wall};
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
 const LOST_MAX: usize = 20;
 
-/// Returns the one-line description of a change.
+/// Returns the one-line description of a change. It calls targets by their `titles`, if any.
 pub(super) fn describe_change(
     board: &Board,
     change: &Change,
     audience: &Selection,
+    titles: &Titles,
     now: Wall,
 ) -> String {
-    let name = change.subject.name();
+    let name =
+        titles.of_subject(&change.subject, audience).unwrap_or(change.subject.name().as_str());
     let condition = change.is.condition;
     let subject =
         if condition == Condition::Gone { None } else { board.find_subject(&change.subject) };
@@ -63,6 +66,9 @@ pub(super) fn describe_change(
                 with_cause(&format!("alert {name} reaches nobody"), reason)
             }
         }
+        None if board.is_paused(&change.subject, audience) => {
+            format!("{name} was paused, and is not checked until it is resumed")
+        }
         None => format!("{name} was removed from the fleet"),
         Some(subject @ SubjectIndex::Agent(agent)) if change.is_past() => {
             site_text::describe_past(board, agent, change, zone_of(board, subject))
@@ -70,8 +76,10 @@ pub(super) fn describe_change(
         Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
             site_text::describe_line(board, agent, change, now)
         }
-        Some(subject) if change.is_past() => describe_past_outage(change, zone_of(board, subject)),
-        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, audience),
+        Some(subject) if change.is_past() => {
+            describe_past_outage(name, change, zone_of(board, subject))
+        }
+        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, audience, titles),
         Some(SubjectIndex::Certificate(target)) => {
             let zone = zone_of(board, SubjectIndex::Certificate(target));
             let status =
@@ -82,7 +90,7 @@ pub(super) fn describe_change(
             format!("{name} up, but {}", describe_partial_outage(&board.rows, target, audience))
         }
         Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
-            describe_target(board, target, change, audience)
+            describe_target(board, target, name, change, audience)
         }
     }
 }
@@ -104,10 +112,10 @@ fn zone_of(board: &Board, subject: SubjectIndex) -> &Zone {
 fn describe_target(
     board: &Board,
     target: TargetNo,
+    name: &str,
     change: &Change,
     audience: &Selection,
 ) -> String {
-    let name = &board.rows.target_config(target).name;
     let rows = board.rows.agreeing(target, change.is.condition);
     let agents = audience.list_agents(rows.iter().map(|row| &row.agent));
     let total = board.rows.layout().rows_of(target).len();
@@ -141,7 +149,13 @@ fn describe_target(
 
 /// Describes a change in an agent's condition, such as a disconnection or a recovery, including
 /// the cause if it is known.
-fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Selection) -> String {
+fn describe_agent(
+    board: &Board,
+    agent: AgentNo,
+    change: &Change,
+    audience: &Selection,
+    titles: &Titles,
+) -> String {
     let Change { was, is, .. } = change;
     let link = board.agents[agent].link.as_ref();
     let suffix = duration_suffix(change);
@@ -150,7 +164,7 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Sel
         // An agent that has reconnected keeps the `Away` condition until its results arrive, so
         // describe it as connected but not delivering results.
         (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-            match audience.list_targets(board.blind_spots().lost_targets_of(agent)).as_slice() {
+            match titles.list(board.blind_spots().lost_targets_of(agent), audience).as_slice() {
                 [] => NOT_DELIVERING.to_string(),
                 lost => {
                     format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
@@ -163,7 +177,7 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Sel
             let is_withheld = Name::mentioned_in(error).any(|name| audience.excludes_agent(&name));
             with_cause("away", if is_withheld { "" } else { error })
         }
-        (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience),
+        (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience, titles),
         (Condition::Flapping, _) => return site_text::describe_flapping(board, agent, is.since),
         (Condition::Trouble, _) => {
             match visible_trouble(&board.agents, &board.rows, &board.agents[agent].name, audience) {
@@ -199,16 +213,21 @@ fn describe_agent(board: &Board, agent: AgentNo, change: &Change, audience: &Sel
 ///
 /// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
 /// network fault that the agent measured, and the targets whose latest probe did not succeed.
-fn describe_uplink_down(board: &Board, agent: AgentNo, audience: &Selection) -> String {
+fn describe_uplink_down(
+    board: &Board,
+    agent: AgentNo,
+    audience: &Selection,
+    titles: &Titles,
+) -> String {
     let anchors = board.rows.layout().anchors[agent].iter();
-    let anchors = audience.list_targets(anchors.map(|row| &board.rows[*row].target.name));
+    let anchors = titles.list(anchors.map(|row| &board.rows[*row].target.name), audience);
     if !anchors.is_empty() {
         return format!("lost its uplink: {} down", anchors.join(", "));
     }
 
     let rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
-    let unresponsive = audience
-        .list_targets(rows.filter(|row| !row.last_probe_succeeded()).map(|row| &row.target.name));
+    let failing = rows.filter(|row| !row.last_probe_succeeded());
+    let unresponsive = titles.list(failing.map(|row| &row.target.name), audience);
     let mut details = Vec::new();
     details.extend(describe_path_fault(&board.agents[agent]));
     if !unresponsive.is_empty() {
@@ -218,13 +237,13 @@ fn describe_uplink_down(board: &Board, agent: AgentNo, audience: &Selection) -> 
 }
 
 /// Describes an outage that was discovered only after it ended.
-fn describe_past_outage(change: &Change, zone: &Zone) -> String {
+fn describe_past_outage(name: &str, change: &Change, zone: &Zone) -> String {
     let period = zone.local(change.was.since).through(zone.local(change.is.since));
     let mut duration = format_incident_length(change.lasted().unwrap_or_default());
     if change.uncounted_ms > 0 {
         duration += ", not counting gaps";
     }
-    format!("{} was down from {period} ({duration})", change.subject.name())
+    format!("{name} was down from {period} ({duration})")
 }
 
 /// Describes the thresholds that a slow target exceeds, such as `over 300ms` or

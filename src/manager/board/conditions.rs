@@ -21,7 +21,8 @@ use crate::model::{Name, Wall};
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
 pub trait AlertSource {
     /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
-    /// the subject is muted or its condition is unknown.
+    /// the subject is muted or its condition is unknown. A paused target is [`Condition::Gone`], like
+    /// a removed one, so that its incidents are closed without a recovery.
     fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
     /// Returns the condition that [`AlertSource::fact`] withholds because the subject is muted.
     fn muted_fact(&self, _subject: &Subject) -> Option<TimedCondition> {
@@ -54,6 +55,10 @@ pub trait AlertSource {
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target's state is currently known and, if so, since when.
     fn visibility(&self, target: &Name) -> Visibility;
+    /// Returns a target's title, or else its name.
+    fn title_of(&self, target: &Name) -> String {
+        target.to_string()
+    }
     /// Returns an agent's problems, filtered for a receiver that may see only the targets in
     /// `selection`.
     fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
@@ -161,6 +166,9 @@ impl BoardView<'_> {
 impl AlertSource for BoardView<'_> {
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
         match self.board.find_subject(subject) {
+            _ if self.board.is_paused(subject, &Selection::default()) => {
+                Some(Condition::Gone.since(self.now))
+            }
             Some(SubjectIndex::Agent(agent)) if !matches!(subject, Subject::Agent(_)) => {
                 let agent = &self.board.agents[agent];
                 let is_line = matches!(subject, Subject::Line(_));
@@ -251,7 +259,7 @@ impl AlertSource for BoardView<'_> {
             return Vec::new();
         }
         let mut events = Vec::new();
-        for target in self.board.targets.all() {
+        for target in self.board.targets.all().filter(|no| !self.board.rows.is_paused(*no)) {
             let target = &self.board.targets[target];
             for outage in target.finished_outages().iter().filter(|outage| outage.no > no) {
                 events.push(self.event(target.outage_change(outage)));
@@ -281,6 +289,10 @@ impl AlertSource for BoardView<'_> {
         self.board.blind_spots().visibility(target)
     }
 
+    fn title_of(&self, target: &Name) -> String {
+        self.board.titles.or_name(target.as_str()).to_string()
+    }
+
     fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble {
         visible_trouble(&self.board.agents, &self.board.rows, agent, selection)
     }
@@ -299,10 +311,11 @@ impl AlertSource for BoardView<'_> {
     fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
         let board = self.board;
         let change = board.without_gaps(change);
-        let text = describe_change(board, &change, audience, self.now);
-        let mut event =
-            AlertEvent { change, address: None, why: None, text, agents: Vec::new(), labels: None };
+        let text = describe_change(board, &change, audience, &board.titles, self.now);
+        let mut event = AlertEvent::new(change, text);
+        event.title = board.titles.of_subject(&event.subject, audience).map(str::to_string);
         if event.is.condition == Condition::Gone {
+            event.is_paused = board.is_paused(&event.subject, audience);
             return event;
         }
         let Some(subject) = board.find_subject(&event.subject) else { return event };

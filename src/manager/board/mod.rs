@@ -38,6 +38,7 @@ mod site_text;
 mod snapshot;
 mod subject;
 mod targets;
+mod titles;
 mod unassigned;
 mod zones;
 
@@ -79,6 +80,7 @@ pub use snapshot::{
 use subject::SubjectIndex;
 pub use targets::PARTIAL_OUTAGE_DELAY;
 use targets::{Evidence, Round, Targets};
+use titles::Titles;
 use unassigned::Unassigned;
 use zones::Zones;
 
@@ -96,6 +98,7 @@ pub struct Board {
     events: EventLog,
     results: ResultFlow,
     zones: Zones,
+    titles: Titles,
     catalogue: Arc<Catalogue>,
     /// The state that was saved before the manager restarted, until the first fleet is applied.
     saved_state: Option<SavedAnnouncements>,
@@ -162,9 +165,11 @@ impl Board {
         let rename = |name: &Name| catalogue.current_name(name, named_at);
 
         self.zones = Zones::new(fleet);
+        self.titles = Titles::new(fleet);
         self.active_mutes = None;
         self.events.drop_forgotten(&catalogue);
         self.rows.set_fleet(fleet, &catalogue, rename, now);
+        self.results.set_rows(&self.rows);
         self.agents.set_fleet(fleet, &catalogue);
         self.targets.set_fleet(&self.rows, rename);
         self.unassigned.set_fleet(fleet, self.rows.layout(), now);
@@ -407,7 +412,10 @@ impl Board {
     /// reason for muting it is appended to the event's text.
     fn log_change(&mut self, change: Change, now: Wall) {
         let change = self.without_gaps(change);
-        let mut text = change_text::describe_change(self, &change, &Selection::default(), now);
+        // The log keeps the names, which commands accept.
+        let titles = Titles::default();
+        let mut text =
+            change_text::describe_change(self, &change, &Selection::default(), &titles, now);
         let target = self.find_subject(&change.subject).and_then(SubjectIndex::target);
         if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
             text += &format!(" ({cause})");
@@ -574,6 +582,14 @@ impl Board {
 
     fn find_target(&self, name: &Name) -> Option<TargetNo> {
         self.rows.layout().target_index(name)
+    }
+
+    /// Returns whether `subject` is a paused target in `audience`, or the certificate or partial
+    /// outage of one.
+    fn is_paused(&self, subject: &Subject, audience: &Selection) -> bool {
+        let target = self.find_subject(subject).and_then(SubjectIndex::target);
+        target.is_some_and(|target| self.rows.is_paused(target))
+            && audience.has_target(subject.name())
     }
 
     fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {

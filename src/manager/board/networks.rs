@@ -27,7 +27,7 @@ impl Networks<'_> {
         };
         let mut seen = Sighting { location, is_revoked: is_revoked(live), ..Sighting::default() };
         if let Some(row) = self.rows.layout().row(index, &target.name).map(|row| &self.rows[row]) {
-            seen.is_probing = is_connected;
+            seen.is_probing = is_connected && !target.paused;
             // An agent that has not applied an edit yet still reports on the previous address.
             if live.address_of(&target.name) == Some(&target.address) {
                 seen.outcome = latest_outcome(row);

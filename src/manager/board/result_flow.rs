@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::rows::Rows;
 use crate::manager::evaluate::row::stale_after;
 use crate::model::Wall;
 
@@ -12,9 +13,22 @@ pub(super) struct ResultFlow {
     last_at: Wall,
     /// The shortest probe interval of the targets that produce such results.
     shortest_interval: Duration,
+    /// Whether every target is paused, so that no results are expected.
+    is_paused: bool,
 }
 
 impl ResultFlow {
+    /// Stops expecting results from the targets that are paused.
+    pub fn set_rows(&mut self, rows: &Rows) {
+        let all = rows.all().map(|row| &rows[row]);
+        let has_paused = all.clone().any(|row| row.is_paused());
+        let shortest = all.filter(|row| !row.is_paused()).map(|row| row.target.interval).min();
+        self.is_paused = has_paused && shortest.is_none();
+        if let Some(shortest) = shortest.filter(|_| has_paused) {
+            self.shortest_interval = self.shortest_interval.max(shortest);
+        }
+    }
+
     /// Records the arrival of a conclusive result. `interval` is its target's probe interval, or
     /// `None` if the result is part of a backlog or its target is unknown.
     pub fn record(&mut self, interval: Option<Duration>, now: Wall) {
@@ -28,7 +42,7 @@ impl ResultFlow {
 
     /// Returns whether results arrive at the expected rate.
     pub fn is_flowing(&self, now: Wall) -> bool {
-        now.since(self.last_at) < stale_after(self.shortest_interval)
+        self.is_paused || now.since(self.last_at) < stale_after(self.shortest_interval)
     }
 }
 

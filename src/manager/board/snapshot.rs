@@ -184,6 +184,11 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl OverallStatus {
+    /// Returns whether the target is paused. It is then also muted, and its state is unknown.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.muted == Some(Cause::Paused)
+    }
+
     /// Returns the state as people are told it.
     pub(crate) fn status(&self) -> Status {
         match self.state {

@@ -49,13 +49,12 @@ impl UnassignedTarget {
 pub(super) struct Unassigned(Vec<UnassignedTarget>);
 
 impl Unassigned {
-    /// Lists the targets of `fleet` that have no row in `layout`.
+    /// Lists the targets of `fleet` that have no row in `layout`, unless they are paused.
     pub fn set_fleet(&mut self, fleet: &Fleet, layout: &FleetLayout, now: Wall) {
         let unassigned_since: HashMap<Name, Wall> =
             self.0.drain(..).map(|target| (target.name, target.since)).collect();
-        for target in
-            fleet.targets.iter().filter(|target| layout.target_index(&target.name).is_none())
-        {
+        let active = fleet.targets.iter().filter(|target| !target.paused);
+        for target in active.filter(|target| layout.target_index(&target.name).is_none()) {
             self.0.push(UnassignedTarget {
                 name: target.name.clone(),
                 group: target.group.clone(),

@@ -114,14 +114,7 @@ fn test_notification(rule: &AlertRule, manager: Name) -> Notification {
     let target = Subject::Target("test".parse().expect("\"test\" is a valid name"));
     let change = Change::new(target, Condition::Down.since(at), Condition::Fine.since(at));
     let text = format!("alerts from {manager} reach {}; nothing is wrong", rule.name);
-    let events = vec![AlertEvent {
-        change,
-        address: None,
-        why: None,
-        text,
-        agents: Vec::new(),
-        labels: None,
-    }];
+    let events = vec![AlertEvent::new(change, text)];
     let id = format!("{:016x}", clock::random());
     Notification { id, at, alert: rule.name.clone(), manager, test: true, events, listed_max: None }
 }

@@ -34,6 +34,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
         .or_null("why", target.why)
         .field("flapping", &target.flapping)
         .or_null("muted", target.muted)
+        .field("paused", &target.is_paused().then_some(true))
         .field("partly_since", &target.partial_outage_since)
         .field("cert_until", &target.certificate.map(|certificate| certificate.until))
         .field("cert", &target.certificate.and_then(|certificate| certificate.flaw))

@@ -10,7 +10,7 @@ use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
 use crate::manager::store::heartbeat_secrets::HeartbeatSecrets;
 use crate::model::config::{Fleet, FleetAgent};
-use crate::model::heartbeat::{PATH_PREFIX, format_secret};
+use crate::model::heartbeat::{PATH_PREFIX, SecretHash, format_secret};
 use crate::model::{Name, Target};
 use crate::net::http::reply::Reply;
 use crate::net::http::request::Request;
@@ -77,6 +77,10 @@ impl Core {
 
     /// Handles a job's check-in, which is an HTTP request to the URL of a heartbeat check.
     pub(crate) fn answer_heartbeat(&self, request: &Request) -> Reply {
+        if self.is_for_paused_heartbeat(request) {
+            // An error would make the job fail, if it ends with its check-in.
+            return Reply::text(200, "ignored: this heartbeat is paused");
+        }
         // Wait until the built-in agent has its configuration, because a job may check in right
         // after the manager starts or the target is added.
         if let Some(link) = self.link_named(&FleetAgent::built_in().name) {
@@ -86,6 +90,16 @@ impl Core {
             Some(route) => route.answer(request),
             None => HeartbeatRoute::not_found(),
         }
+    }
+
+    fn is_for_paused_heartbeat(&self, request: &Request) -> bool {
+        // Compare hashes, so that the time taken reveals nothing about a secret.
+        let hash = SecretHash::of(HeartbeatRoute::split_path(request).0);
+        let fleet = self.fleet();
+        let current = lock(&self.heartbeat_secrets);
+        let paused = fleet.targets.iter().filter(|target| target.paused);
+        let mut secrets = paused.filter_map(|target| current.secrets.get(&target.name));
+        secrets.any(|secret| SecretHash::of(secret) == hash)
     }
 
     /// Returns a message that gives a heartbeat check's URL, or explains why it has none. Returns

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{AgentView, AlertEvent, Change, Condition, EventKind, Notification, Subject};
+use super::{AgentView, AlertEvent, Change, Condition, EventKind, Notification, PAUSED, Subject};
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
 use crate::model::{Name, Wall, millis};
@@ -71,6 +71,7 @@ impl Notification {
         let mut names_by_state: Vec<(&str, Vec<&str>)> = Vec::new();
         for event in &self.events {
             let state = match event.subject {
+                _ if event.is_paused => PAUSED,
                 Subject::Certificate(_) => "certificate",
                 Subject::Coverage(_) if event.is_recovery() => "monitoring again",
                 Subject::Coverage(_) => "cannot check targets",
@@ -85,8 +86,10 @@ impl Notification {
                 _ if event.is_past() => "down earlier",
                 _ => event.is.condition.display_name(&event.subject),
             };
-            let name = event.subject.name().as_str();
+            let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());
             match names_by_state.iter_mut().find(|(other_state, _)| *other_state == state) {
+                // A pause closes all of a target's problems at once.
+                Some((_, names)) if event.is_paused && names.contains(&name) => {}
                 Some((_, names)) => names.push(name),
                 None => names_by_state.push((state, vec![name])),
             }
@@ -153,6 +156,9 @@ impl Field for Notification {
 /// name is parsed as `Fine`.
 fn read_condition(event: &Value<'_>, key: &str, subject: &Subject) -> Result<Condition, String> {
     let word: String = event.field(key)?;
+    if word == PAUSED {
+        return Ok(Condition::Gone);
+    }
     let found = Condition::ALL.iter().find(|condition| condition.display_name(subject) == word);
     Ok(found.copied().unwrap_or(Condition::Fine))
 }
@@ -181,6 +187,8 @@ impl Field for AlertEvent {
             why: value.field("why")?,
             text: value.field("text")?,
             agents: value.field("agents")?,
+            title: value.field("title")?,
+            is_paused: value.field::<String>("state")? == PAUSED,
             labels: value.field("labels")?,
         })
     }
@@ -204,8 +212,9 @@ impl Field for AlertEvent {
                 .field("agent", &agent)
                 .field("manager", &is_fleet_file.then(|| self.subject.name().clone()))
                 .field(key, self.subject.name())
+                .field("title", &self.title)
                 .field("address", &self.address)
-                .str("state", self.is.condition.display_name(&self.subject))
+                .str("state", self.state_name())
                 .str("was", self.was.condition.display_name(&self.subject))
                 .field("since", &self.is.since)
                 .field("lasted_ms", &self.lasted().map(millis))

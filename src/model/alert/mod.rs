@@ -33,6 +33,9 @@ pub const PLACEHOLDERS: [&str; 13] = [
     "since", "json",
 ];
 
+/// The `state` of an event that closes an incident because its target was paused.
+const PAUSED: &str = "paused";
+
 const ALERTMANAGER_REPEAT: Duration = Duration::from_secs(300);
 const PAGERDUTY_EVENTS_MAX: usize = 20;
 
@@ -367,6 +370,10 @@ pub struct AlertEvent {
     pub text: String,
     /// Each agent's view of the target. Empty if the event is about an agent.
     pub agents: Vec<AgentView>,
+    /// The title of the event's target, if it has one. It must be escaped for display.
+    pub(crate) title: Option<String>,
+    /// Whether the target is [`Condition::Gone`] because it was paused, rather than removed.
+    pub(crate) is_paused: bool,
     /// The identity of the event's incident, if the receiver [has incidents](AlertRule::has_incidents).
     pub(crate) labels: Option<Labels>,
 }
@@ -408,6 +415,27 @@ pub struct Notification {
     /// If set, the maximum number of events listed in the message's text and JSON. Any further
     /// events are only counted.
     pub(crate) listed_max: Option<usize>,
+}
+
+impl AlertEvent {
+    /// Creates an event that has no details besides its description.
+    pub(crate) fn new(change: Change, text: String) -> AlertEvent {
+        AlertEvent {
+            change,
+            address: None,
+            why: None,
+            text,
+            agents: Vec::new(),
+            title: None,
+            is_paused: false,
+            labels: None,
+        }
+    }
+
+    /// Returns the name of the new state, as users see it.
+    pub(crate) fn state_name(&self) -> &'static str {
+        if self.is_paused { PAUSED } else { self.is.condition.display_name(&self.subject) }
+    }
 }
 
 impl Deref for AlertEvent {

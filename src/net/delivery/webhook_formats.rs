@@ -421,7 +421,7 @@ pub fn value<'m>(message: &'m Notification, name: &str) -> Option<Cow<'m, str>> 
         "count" => message.events.len().to_string().into(),
         "kind" => event.on.as_str().into(),
         "target" => event.subject.name().as_str().into(),
-        "state" => event.is.condition.display_name(&event.subject).into(),
+        "state" => event.state_name().into(),
         "was" => event.was.condition.display_name(&event.subject).into(),
         "why" => event.why.map_or("", |why| why.as_str()).into(),
         "since" => timestamp(event.is.since).into(),

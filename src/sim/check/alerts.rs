@@ -162,14 +162,7 @@ impl Notified {
 fn an_outage_may_end_in_only_one_message() {
     let name = |text: &str| text.parse().unwrap();
     let outage = |from, until| Change::outage(name("t1"), Wall(from), Wall(until));
-    let event = |change| AlertEvent {
-        change,
-        address: None,
-        why: None,
-        text: String::new(),
-        agents: Vec::new(),
-        labels: None,
-    };
+    let event = |change| AlertEvent::new(change, String::new());
     let message = |id: &str, change: Change| Notification {
         id: id.to_string(),
         at: change.is.since,

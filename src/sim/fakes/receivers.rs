@@ -92,14 +92,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
     let (manager, mut board, mut notified) = (manager(), Board::default(), Vec::new());
     let web = "web".parse().unwrap();
     let change = Change::outage(web, Wall(1), Wall(2));
-    let event = AlertEvent {
-        change,
-        address: None,
-        why: None,
-        text: String::new(),
-        agents: Vec::new(),
-        labels: None,
-    };
+    let event = AlertEvent::new(change, String::new());
     let (id, at, name) = ("1".to_string(), manager.now(), manager.options.name.clone());
     let alert = "chat".parse().unwrap();
     let waits = Notification {

@@ -119,8 +119,6 @@ impl ReceiverState {
     pub(super) fn last_summary(&self, event: &AlertEvent) -> String {
         let subject = &event.subject;
         let sent = self.opened.as_ref().and_then(|opened| opened.get(subject)?.summary.clone());
-        sent.unwrap_or_else(|| {
-            format!("{} {}", subject.name(), event.is.condition.display_name(subject))
-        })
+        sent.unwrap_or_else(|| format!("{} {}", subject.name(), event.state_name()))
     }
 }

@@ -214,7 +214,9 @@ impl Receiver {
         let spots = comparison.blind_spots(source, &other_agents);
         let visibility = |target: &Name| comparison.visibility(source, target);
         let group_wait = self.rule.group_wait;
-        let observer = Observer { spots: &spots, sight: &visibility, group_wait, now };
+        let title = |target: &Name| source.title_of(target);
+        let observer =
+            Observer { spots: &spots, sight: &visibility, title: &title, group_wait, now };
         let review = coverage::review(&mut incidents, &observer);
         let mut texts = HashMap::new();
         for (change, text) in comparison.coverage_changes(&review, &observer) {

@@ -115,7 +115,7 @@ impl AlertSource for World {
 
     fn event(&self, change: Change) -> AlertEvent {
         let text = "as it is".to_string();
-        AlertEvent { change, address: None, why: None, text, agents: Vec::new(), labels: None }
+        AlertEvent::new(change, text)
     }
 }
 

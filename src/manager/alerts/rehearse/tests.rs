@@ -13,14 +13,7 @@ fn name(text: &str) -> Name {
 
 /// Builds a notification with one event, sent `at` minutes after [`TWO`].
 fn message(at: u64, change: Change, text: &str) -> Notification {
-    let event = AlertEvent {
-        change,
-        address: None,
-        why: None,
-        text: text.into(),
-        agents: Vec::new(),
-        labels: None,
-    };
+    let event = AlertEvent::new(change, text.into());
     Notification {
         id: String::new(),
         at: after(at),

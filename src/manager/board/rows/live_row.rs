@@ -28,6 +28,9 @@ use crate::model::{
 const CHANGES_MAX: usize = 60;
 /// Maximum number of recent results kept per row, for statistics and the sparkline.
 const RECENT_MAX: usize = 128;
+/// How long before the end of a pause a result may seem to be, and still count. This allows for the
+/// error in the estimate of the agent's clock.
+const RESUME_TOLERANCE: Duration = Duration::from_secs(1);
 /// The prefix of an agent's error message for a failed DNS lookup.
 const UNRESOLVED_PREFIX: &str = "resolve";
 /// The prefix of an agent's error message when its network is down.
@@ -111,6 +114,12 @@ pub struct LiveRow {
     pub stale_timer_at: Wall,
     /// The most recent results, oldest first.
     pub recent: VecDeque<CompactLatency>,
+    /// The end of the target's latest pause, which is [`Wall::LAST`] while it lasts, and zero if
+    /// there has been none.
+    ///
+    /// A row starts from scratch when its target is paused or resumed, and ignores earlier results.
+    /// Those still arrive from the stored history, and from an agent that was disconnected.
+    pub resumed_at: Wall,
 }
 
 impl LiveRow {
@@ -133,6 +142,15 @@ impl LiveRow {
             watched.target.script.has_tls() || matches!(watched.target.kind, CheckKind::Http(_));
         let certificate = self.certificate.filter(|_| may_use_tls);
         LiveRow { target: watched.target, certificate, ..self }
+    }
+
+    pub fn is_paused(&self) -> bool {
+        self.resumed_at == Wall::LAST
+    }
+
+    /// Returns whether something that the agent saw at `at` is from before the end of a pause.
+    pub fn ignores(&self, at: Wall) -> bool {
+        at < self.resumed_at.before(RESUME_TOLERANCE)
     }
 
     /// Returns the target name and the agent name, which together form the sort key.
@@ -227,6 +245,9 @@ impl LiveRow {
         is_behind: bool,
     ) {
         let probed_at = manager_time(result.at);
+        if self.ignores(probed_at) {
+            return;
+        }
         let is_success = result.why.is_none();
         self.reported = true;
 
@@ -389,7 +410,13 @@ impl LiveRow {
             timeline.move_times(since, by_ms);
         }
         let times = [&mut self.created_at, &mut self.started_at, &mut self.usable_at];
-        for time in times.into_iter().chain(&mut self.last_seen).chain(&mut self.last_success_at) {
+        let resumed_at = Some(&mut self.resumed_at).filter(|at| **at < Wall::LAST);
+        for time in times
+            .into_iter()
+            .chain(resumed_at)
+            .chain(&mut self.last_seen)
+            .chain(&mut self.last_success_at)
+        {
             if *time >= since {
                 *time = time.offset_by(by_ms);
             }

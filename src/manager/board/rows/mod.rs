@@ -19,7 +19,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
 use crate::manager::evaluate::record_router::{RecordRouter, without_excuse};
 use crate::model::alert::Condition;
-use crate::model::config::{Catalogue, Fleet, FleetAgent, Matcher};
+use crate::model::config::{Catalogue, Fleet, FleetAgent, FleetTarget, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::record::{Body, Record};
 use crate::model::{Certificate, Name, Rules, Sample, Target, Wall};
@@ -64,11 +64,16 @@ impl Rows {
             old_rows.insert((row.agent.clone(), rename(&row.target.name)), row);
         }
         for FleetAgent { name, .. } in &fleet.agents {
-            for monitored in fleet.watched_by(name) {
-                let old_row = old_rows.remove(&(name.clone(), monitored.target.name.clone()));
+            for (monitored, entry) in fleet.watched_by(name).into_iter().zip(fleet.probed_by(name))
+            {
+                let old_row = old_rows.remove(&(name.clone(), entry.name.clone()));
                 self.rows.push(match old_row {
-                    Some(row) => row.reconfigured(monitored),
-                    None => LiveRow::new(name.clone(), monitored, now),
+                    Some(row) if row.is_paused() == entry.paused => row.reconfigured(monitored),
+                    _ => {
+                        let mut row = LiveRow::new(name.clone(), monitored, now);
+                        row.resumed_at = resumed_at(entry, catalogue, now);
+                        row
+                    }
                 });
             }
         }
@@ -116,6 +121,9 @@ impl Rows {
             |row| layout.targets[layout.target_of(row)].host,
             &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
                 let row = &mut self.rows[row_no];
+                if row.ignores(at) {
+                    return;
+                }
                 let row_record = without_excuse(row_record, sample, &row.timeline.rules, at);
                 row.apply_record(at.min(now), row_record);
                 if let Some(sample) = sample {
@@ -135,7 +143,10 @@ impl Rows {
             let at = manager_time(record.at);
             let matched = matcher.target(target, at);
             if let Some(row) = matched.and_then(|matched| layout.row(agent, &matched.label)) {
-                self.rows[row].last_run = Some(run.on_manager_clock(record.at, at));
+                let row = &mut self.rows[row];
+                if !row.ignores(at) {
+                    row.last_run = Some(run.on_manager_clock(record.at, at));
+                }
             }
         }
         if has_restarted {
@@ -168,6 +179,9 @@ impl Rows {
 
     /// Restores the state that a row had before the manager restarted.
     pub fn restore(&mut self, row: RowNo, state: &RowState) {
+        if self.rows[row].ignores(state.since) {
+            return;
+        }
         self.update(row, |LiveRow { timeline, .. }| {
             timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
             timeline.restore(state.verdict, state.since);
@@ -257,8 +271,10 @@ impl Rows {
         RowNo::all(&self.rows)
     }
 
+    /// Returns the rows that `agent` probes, which excludes those of paused targets.
     pub fn of_agent(&self, agent: AgentNo) -> impl Iterator<Item = RowNo> + Clone {
-        self.all().filter(move |row| self.layout.agents[*row] == agent)
+        self.all()
+            .filter(move |row| self.layout.agents[*row] == agent && !self.rows[*row].is_paused())
     }
 
     /// Returns a target as configured in the fleet file.
@@ -291,6 +307,10 @@ impl Rows {
         self.timelines.target(target).state().is_responding()
     }
 
+    pub fn is_paused(&self, target: TargetNo) -> bool {
+        self.layout.rows_of(target).next().is_some_and(|row| self.rows[row].is_paused())
+    }
+
     /// Returns whether a target is a heartbeat check that has had no check-in yet and has not
     /// missed a deadline.
     pub fn is_waiting(&self, target: TargetNo) -> bool {
@@ -321,6 +341,15 @@ impl Rows {
         }
         rows
     }
+}
+
+/// Returns the value of [`LiveRow::resumed_at`] for a new row of `target`.
+fn resumed_at(target: &FleetTarget, catalogue: &Catalogue, now: Wall) -> Wall {
+    if target.paused {
+        return Wall::LAST;
+    }
+    let pauses = catalogue.listed(&target.name).map(|known| Vec::from(known.paused()));
+    pauses.and_then(|mut pauses| pauses.pop()).map_or(Wall(0), |pause| pause.until.min(now))
 }
 
 /// Adds a row to `dirty` if new input may have changed its timeline.

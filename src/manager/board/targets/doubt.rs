@@ -109,7 +109,8 @@ impl Evidence<'_> {
         let announced = self.agents[self.rows.layout().agents[row]].announced;
         let is_disconnected = announced.is(Condition::Away);
         let row = &self.rows[row];
-        !row.reported && !is_disconnected && now.since(row.created_at) < REPORTS_WITHIN
+        let is_expected = !is_disconnected && !row.is_paused();
+        !row.reported && is_expected && now.since(row.created_at) < REPORTS_WITHIN
     }
 
     /// Returns whether an agent's failures to reach `target` could be explained by an outage of the

@@ -90,6 +90,10 @@ impl LiveTarget {
     ) -> Evaluation {
         let Round { evidence, muted, now } = round;
         let rows = evidence.rows;
+        if rows.is_paused(target) {
+            self.close_problems(now);
+            return Evaluation::default();
+        }
         let timeline = rows.timelines().target(target);
         let mut changes = Vec::new();
 
@@ -140,6 +144,22 @@ impl LiveTarget {
                 || timeline.flapping(now).is_some(),
             timer_at: warning_at.into_iter().chain(partial_outage_at).min(),
         }
+    }
+
+    /// Forgets the problems of a target that is paused, so that they are new if they persist after
+    /// it is resumed. An ongoing outage ends here, but not with a recovery, so nobody is notified.
+    fn close_problems(&mut self, now: Wall) {
+        if let Some(from) = self.announced.since(Condition::Down) {
+            let outage = Span { from, until: now };
+            if !self.outages.contains(&outage) {
+                self.outages.push(FinishedOutage { no: 0, from, until: now });
+            }
+        }
+        self.announced = Announced::default();
+        self.certificate = Announced::default();
+        self.partial_outage = PartialOutage::default();
+        self.held_since = None;
+        self.lost_at = None;
     }
 
     /// Returns the announced problems of the target and its certificate, and its partial outage.

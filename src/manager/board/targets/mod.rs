@@ -13,7 +13,7 @@ use super::rows::Rows;
 use super::saved::{FinishedOutage, SavedAnnouncements, TargetState};
 use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
-use crate::manager::silences::Muted;
+use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::TimedCondition;
 use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
@@ -171,7 +171,12 @@ impl Targets {
 
     pub fn update_mutes(&mut self, rows: &Rows, muted: &Muted<'_>, now: Wall) {
         for target in self.all() {
-            self.targets[target].set_muted(muted.cause(rows.name_and_group(target), now), now);
+            let cause = if rows.is_paused(target) {
+                Some(Cause::Paused)
+            } else {
+                muted.cause(rows.name_and_group(target), now)
+            };
+            self.targets[target].set_muted(cause, now);
         }
     }
 

@@ -69,6 +69,7 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
         &play.board,
         &Change::outage(name("web"), at(10), at(40_000)),
         &Selection::default(),
+        &Titles::default(),
         at(40_000),
     );
     assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h6m30s)");

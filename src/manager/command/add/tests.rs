@@ -41,6 +41,7 @@ fn tables_are_read_in_any_form() {
         "Source IP;Destination IP;Port;Name\n10.1.0.1;10.0.0.7;445;nas\n10.1.0.1;h;80;web",
         "NAME   TYPE       CLUSTER-IP   PORT(S)\nnas    ClusterIP  10.0.0.7/24  445:31000/TCP\nweb    ClusterIP  h            80/TCP",
         r#"[{"name": "nas", "port": 445, "hostname": "10.0.0.7"}, {"name": "web", "url": "tcp://h:80"}]"#,
+        "```yaml\n- name: nas\n  host: 10.0.0.7:445\n- {name: web, host: h, port: 80}\n```",
         "- name: nas\n  url: tcp://10.0.0.7:445\n- name: web\n  url: \"tcp://h:80\"",
     ] {
         assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445, web h:80", "{list}");

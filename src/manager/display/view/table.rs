@@ -253,6 +253,9 @@ fn shortened(name: &str, max_len: usize) -> String {
 
 /// Returns the name of the state, in parentheses if the target is muted.
 fn state_label(target: &TargetStatus<'_>) -> String {
+    if target.is_paused() {
+        return "paused".to_string();
+    }
     let word = target.status().word();
     if target.muted.is_some() { format!("({word})") } else { word.to_string() }
 }

@@ -310,18 +310,27 @@ impl Fleet {
 
     /// Returns the targets assigned to `agent`, in their [resolved](Fleet::resolved) form.
     pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
-        self.targets_to_send(agent, &|_| None)
+        self.resolve_all(self.probed_by(agent), &|_| None)
     }
 
-    /// Returns the configuration of `agent`: its targets, with their variables expanded.
+    /// Returns the configuration of `agent`: its targets that are not paused, with their variables
+    /// expanded.
     pub(crate) fn targets_to_send(
         &self,
         agent: &Name,
         environment: Environment<'_>,
     ) -> Vec<Target> {
+        self.resolve_all(self.probed_by(agent).filter(|target| !target.paused), environment)
+    }
+
+    fn resolve_all<'f>(
+        &self,
+        entries: impl Iterator<Item = &'f FleetTarget>,
+        environment: Environment<'_>,
+    ) -> Vec<Target> {
         let mut interner = SettingsInterner::default();
         let mut targets = Vec::new();
-        for entry in self.probed_by(agent) {
+        for entry in entries {
             let mut target = self.resolved_in(entry, environment);
             interner.intern(&mut target);
             targets.push(target);
@@ -360,7 +369,7 @@ impl Fleet {
             return self.no_agent_warning();
         }
         let mut names = Vec::new();
-        for target in &self.targets {
+        for target in self.targets.iter().filter(|target| !target.paused) {
             if !self.agents.iter().any(|agent| target.probed_by(&agent.name)) {
                 names.push(target.name.as_str());
             }

@@ -142,7 +142,8 @@ impl Placements {
                 rule == Rule::OtherPlace
                     && sighting(target, &candidate.agent.name).location == Some(Location::Home)
             };
-            if placement.is_some() && roster.rules(target, placement).any(is_waiting_at_home) {
+            let is_held = placement.is_some() && !target.paused;
+            if is_held && roster.rules(target, placement).any(is_waiting_at_home) {
                 targets.push(target);
             }
         }

@@ -185,6 +185,7 @@ pub(crate) fn parse_list(
     fleet: &Fleet,
     group: Option<&Name>,
 ) -> Result<ImportedList, String> {
+    let list = &without_code_fences(list);
     let mut columns = Columns::new(fleet, group);
     let services = if document::is_document(list) {
         document::parse_document(list, &mut columns)?
@@ -194,6 +195,15 @@ pub(crate) fn parse_list(
         parse_table(&split_lines(&split_lines(&list).join("\n")), &mut columns)
     };
     Ok(ImportedList { services, ignored: columns.notes() })
+}
+
+/// Blanks the lines that enclose a block of code in Markdown.
+fn without_code_fences(list: &str) -> String {
+    let is_fence = |line: &str| {
+        let language = line.trim().strip_prefix("```");
+        language.is_some_and(|language| language.chars().all(|char| char.is_ascii_alphabetic()))
+    };
+    list.lines().map(|line| if is_fence(line) { "" } else { line }).collect::<Vec<_>>().join("\n")
 }
 
 /// Parses a mix of free-form lines and tables. Each table starts with a header row.

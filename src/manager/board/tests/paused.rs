@@ -1,0 +1,158 @@
+//! Tests paused targets, and the titles in alerts.
+
+use std::time::Duration;
+
+use super::*;
+use crate::base::json::{self, Field};
+use crate::manager::alerts::receiver::{Receiver, ReceiverState};
+use crate::model::alert::{AlertRule, Notification};
+
+/// One agent with the targets `db` and `gateway`, in a fleet whose edits are recorded.
+fn play() -> Play {
+    let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY);
+    play.edit(0, |_| {});
+    play
+}
+
+impl Play {
+    fn edit(&mut self, second: u64, change: impl FnOnce(&mut Fleet)) {
+        change(&mut self.fleet);
+        self.fleet.update_catalogue(at(second));
+        self.show(second);
+        self.settle(second);
+    }
+
+    fn set_paused(&mut self, second: u64, index: usize, paused: bool) {
+        self.edit(second, |fleet| fleet.targets[index].paused = paused);
+    }
+
+    /// Returns the message that `receiver` gets now, after it has been saved and read back.
+    fn message(&self, receiver: &mut Receiver, second: u64) -> Option<Notification> {
+        let now = at(second);
+        receiver.observe(&BoardView { board: &self.board, now }, &name("hq"), now, String::new);
+        let message = receiver.begin_attempt(now)?;
+        receiver.record_attempt(Ok(()), now);
+        let line = message.json();
+        let saved = Notification::read(&json::parse(line.as_bytes()).unwrap()).unwrap();
+        assert_eq!(saved.json(), line);
+        Some(saved)
+    }
+
+    fn subject(&self, receiver: &mut Receiver, second: u64) -> String {
+        self.message(receiver, second).map(|message| message.subject()).unwrap_or_default()
+    }
+}
+
+fn receiver(selection: Selection) -> Receiver {
+    let rule = AlertRule { group_wait: Duration::ZERO, ..AlertRule::default() };
+    Receiver::new(rule, selection, ReceiverState::default())
+}
+
+#[test]
+fn a_pause_closes_the_incident_without_a_recovery() {
+    for (after, expected) in [("++ ++ ++", ""), ("x+ x+ x+", "db down")] {
+        let mut play = play();
+        let mut receiver = receiver(Selection::default());
+        play.rows(10, "a", "++ x+ x+ x+");
+        assert_eq!(play.subject(&mut receiver, 41), "db down");
+
+        play.set_paused(45, 0, true);
+        let sent = play.fleet.targets_to_send(&name("a"), &|_| None);
+        assert_eq!(sent.iter().map(|target| target.name.as_str()).collect::<Vec<_>>(), ["gateway"]);
+        let message = play.message(&mut receiver, 45).unwrap();
+        assert_eq!(message.subject(), "db paused");
+        assert!(message.events[0].is_recovery() && message.json().contains(r#""state":"paused""#));
+        assert_eq!(
+            play.board.ended(&name("db")),
+            [FinishedOutage { no: 0, from: at(20), until: at(45) }]
+        );
+
+        // The agent may not have heard of the pause yet.
+        play.rows(50, "a", &["++ ++ x+ x+ x+", &[".+"; 20].join(" ")].join(" "));
+        let row = play.row(295, "a", "db");
+        assert_eq!(
+            (row.overall.state, row.overall.is_paused(), row.at),
+            (State::Unknown, true, None)
+        );
+        assert_eq!(play.subject(&mut receiver, 295), "");
+
+        play.set_paused(298, 0, false);
+        assert_eq!(play.verdict(299, "db"), State::Unknown);
+        assert_eq!(play.subject(&mut receiver, 299), "");
+        play.rows(300, "a", after);
+        let message = play.message(&mut receiver, 321);
+        assert_eq!(message.as_ref().map(Notification::subject).unwrap_or_default(), expected);
+        assert!(message.is_none_or(|message| message.events[0].is.since == at(300)));
+    }
+}
+
+#[test]
+fn results_from_before_a_pause_do_not_return_with_a_restart() {
+    let mut play = play();
+    play.rows(10, "a", "++ x+ x+ x+");
+    let states = play.board.row_states(&name("a"));
+    play.set_paused(45, 0, true);
+    play.set_paused(55, 0, false);
+
+    play.board = Board::from_saved(play.board.saved_announcements());
+    play.show(60);
+    play.board.set_replay_start(&name("a"), at(0));
+    for (seq, second) in [(1, 20), (2, 30), (3, 40)] {
+        let failure = record(seq, second, "db", 1, Some("refused"));
+        play.board.replay_record(&name("a"), E, &failure, |at| at, at(60));
+    }
+    for state in &states {
+        play.board.restore_row(&name("a"), state, at(41));
+    }
+    assert_eq!(play.verdict(61, "db"), State::Unknown);
+}
+
+#[test]
+fn a_paused_target_excuses_nothing_as_a_dependency_or_an_anchor() {
+    let edits: [fn(&mut Fleet); 2] = [
+        |fleet| fleet.targets[0].depends_on = vec![name("gateway")],
+        |fleet| fleet.agents[0].anchors = vec![name("gateway")],
+    ];
+    for edit in edits {
+        let mut play = play();
+        play.edit(1, edit);
+        play.rows(10, "a", "++ xx xx xx");
+        assert_ne!(play.verdict(41, "db"), State::Down);
+        play.set_paused(45, 1, true);
+        play.rows(50, "a", "x. x. x. x.");
+        let view = BoardView { board: &play.board, now: at(80) };
+        assert_eq!(view.failing(), [Subject::Target(name("db"))]);
+    }
+}
+
+#[test]
+fn the_manager_stays_alive_while_everything_is_paused() {
+    let mut play = play();
+    play.board.storing_manager = Some(name("hq"));
+    play.rows(10, "a", "++");
+    let is_alive = |play: &Play| {
+        BoardView { board: &play.board, now: at(900) }.fact(&Subject::Manager(name("hq"))).is_some()
+    };
+    play.set_paused(15, 0, true);
+    assert!(!is_alive(&play));
+    play.set_paused(16, 1, true);
+    assert!(is_alive(&play));
+}
+
+#[test]
+fn alerts_use_titles_but_only_within_their_audience() {
+    let mut play = play();
+    play.edit(1, |fleet| fleet.targets[0].title = Some("Kasse <Süd>".to_string()));
+    let mut receiver = receiver(Selection::default());
+    play.rows(10, "a", "++ x+ x+ x+");
+    let message = play.message(&mut receiver, 41).unwrap();
+    assert_eq!(message.subject(), "Kasse <Süd> down");
+    assert_eq!(message.text(), "Kasse <Süd> down from a: connect: timed out");
+    assert!(message.json().contains(r#""target":"db""#));
+    assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
+
+    let rule = receiver.rule.clone();
+    receiver.set_rule(&rule, play.fleet.select(&["gateway".parse().unwrap()]));
+    play.set_paused(45, 0, true);
+    assert_eq!(play.message(&mut receiver, 45).unwrap().text(), "db was removed from the fleet");
+}
