@@ -26,6 +26,7 @@ pub(crate) enum Status {
     Stale,
     /// A heartbeat has not had its first check-in.
     Waiting,
+    Paused,
     Unknown,
     Up,
 }
@@ -40,6 +41,7 @@ impl Status {
             Status::Flapping => "flapping",
             Status::Stale => "stale",
             Status::Waiting => "waiting",
+            Status::Paused => "paused",
             Status::Unknown => "unknown",
             Status::Up => "up",
         }
@@ -54,6 +56,7 @@ impl Status {
             Status::Flapping => "Flapping",
             Status::Stale => "No data",
             Status::Waiting => "Waiting",
+            Status::Paused => "Paused",
             Status::Unknown => "Unknown",
             Status::Up => "Up",
         }

@@ -192,6 +192,7 @@ impl OverallStatus {
     /// Returns the state as people are told it.
     pub(crate) fn status(&self) -> Status {
         match self.state {
+            _ if self.is_paused() => Status::Paused,
             State::Up | State::Slow if self.flapping => Status::Flapping,
             State::Up => Status::Up,
             State::Slow => Status::Slow,
@@ -369,6 +370,7 @@ pub(super) fn row_status(
         certificate: row.certificate.clone(),
         last_run: row.last_run,
         next_due: match (row.target.kind.timing(), row.last_run) {
+            _ if row.is_paused() => None,
             (Some(timing), Some(run)) => timing.next_due(run.at),
             (Some(Timing::Cron(cron)), None) if state != State::Down => cron.next_start(now),
             _ => None,

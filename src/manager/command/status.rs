@@ -21,7 +21,7 @@ use crate::manager::display::view::{short_tables, tables, targets_table};
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
-use crate::model::alert::Subject;
+use crate::model::alert::{Condition, Subject};
 use crate::model::config::FleetAgent;
 use crate::model::config::{Fleet, FleetTarget, settings};
 use crate::model::maintenance::Span;
@@ -364,13 +364,21 @@ fn receiver_row(
 ) -> [String; 3] {
     let last_notified = match receiver.last_reported(target.name) {
         Some(latest) => {
-            let state = latest.condition.display_name(&Subject::Target(target.name.clone()));
+            let state = match latest.condition {
+                // The target is in the fleet, so a pause or an edit ended its problem.
+                Condition::Gone => "closed",
+                condition => condition.display_name(&Subject::Target(target.name.clone())),
+            };
             format!("{state} {} ago", format_age(now.since(latest.at)))
         }
         None => "-".to_string(),
     };
-    let held_back = if let Some(cause) = target.muted {
+    let held_back = if target.is_paused() {
+        "paused".to_string()
+    } else if let Some(cause) = target.muted {
         format!("muted by {cause}")
+    } else if let Some(until) = receiver.quiet_until(now) {
+        format!("quiet for another {}", format_age(until.since(now).max(SECOND)))
     } else if target.state == State::Unreachable {
         let parents = fleet.target(target.name).map_or(&[][..], |target| &target.depends_on);
         format!("behind {}", parents.join(", "))

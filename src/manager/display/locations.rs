@@ -191,6 +191,9 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
 /// Returns the status of `target` from `agent`, or `None` if that agent doesn't probe it.
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
+    if target.is_paused() {
+        return Some(Cell::with_text(StateClass::Muted, NO_DATA));
+    }
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, NO_DATA));
     }
@@ -281,7 +284,7 @@ pub(crate) fn describe_missing_agents(
     target: &TargetStatus<'_>,
     agents: &[AgentStatus],
 ) -> Option<String> {
-    if !matches!(target.state, State::Stale | State::Unknown) {
+    if !matches!(target.state, State::Stale | State::Unknown) || target.is_paused() {
         return None;
     }
     let probes = |agent: &&AgentStatus| target.rows.iter().any(|row| row.agent == agent.name);

@@ -42,8 +42,8 @@ pub fn list_item(class: StateClass, subject: Html, time: Html, text: impl ToHtml
     html!("<li class=\"{}\">{}{}<span>{}</span></li>", class, subject, time, text)
 }
 
-pub fn target_link(target: &Name) -> Html {
-    html!("<a class=\"i\" href=\"target/{}\">{}</a>", target, target)
+pub fn target_link(view: &View, target: &Name) -> Html {
+    html!("<a class=\"i\" href=\"target/{}\">{}</a>", target, view.title_of(target))
 }
 
 /// Formats a link from the status page to the page of an agent's site.
@@ -60,8 +60,10 @@ pub fn describe_cause(outage: &Outage) -> Option<String> {
 /// Formats a target's state. Unless the target is up, this includes how long it has been in that
 /// state.
 fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
-    if let Some(cause) = status.muted {
-        return element("b", if cause == Cause::Maintenance { "Maintenance" } else { "Silenced" });
+    match status.muted {
+        Some(Cause::Maintenance) => return element("b", "Maintenance"),
+        Some(Cause::Silence) => return element("b", "Silenced"),
+        Some(Cause::Paused) | None => {}
     }
     let label = status.status().label();
     match (status.status(), status.since) {

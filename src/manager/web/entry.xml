@@ -1,6 +1,6 @@
 <entry>
 <id>{id}</id>
-<title>{target} {state}</title>
+<title>{title} {state}</title>
 <published>{from}</published>
 <updated>{updated}</updated>
 <link href="target/{target}"/>

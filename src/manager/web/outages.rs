@@ -121,7 +121,15 @@ pub fn feed(view: &View) -> Result {
     let mut outages = recent(view, None)?;
     outages.truncate(ENTRIES_MAX);
     let public_name = |name: &Name| view.public_name(name.as_str()).unwrap_or(name).clone();
-    let feed = feed_xml(view.manager_id, view.title(), &outages, public_name, view.manager_started);
+    let title_of = |name: &Name| view.title_of(name).to_string();
+    let feed = feed_xml(
+        view.manager_id,
+        view.title(),
+        &outages,
+        public_name,
+        title_of,
+        view.manager_started,
+    );
     Ok(Reply::new(ATOM, feed))
 }
 
@@ -132,12 +140,15 @@ fn feed_xml(
     title: &str,
     outages: &[Outage],
     public_name: impl Fn(&Name) -> Name,
+    title_of: impl Fn(&Name) -> String,
     since: Wall,
 ) -> String {
     let updated = outages.iter().map(last_changed).max().unwrap_or(since);
     let entries: Html = outages
         .iter()
-        .map(|outage| entry_xml(manager, outage, &public_name(&outage.target)))
+        .map(|outage| {
+            entry_xml(manager, outage, &public_name(&outage.target), &title_of(&outage.target))
+        })
         .collect();
     html!(
         include_str!("feed.xml"),
@@ -151,7 +162,7 @@ fn feed_xml(
 
 /// Formats an outage as an Atom entry. The entry's ID is derived from the manager's ID, the
 /// target's public name and the outage's start, so it doesn't change when the outage ends.
-fn entry_xml(manager: Id, outage: &Outage, public_name: &Name) -> Html {
+fn entry_xml(manager: Id, outage: &Outage, public_name: &Name, title: &str) -> Html {
     let Outage { target, from, agents, .. } = outage;
 
     let state = match outage.until {
@@ -170,6 +181,7 @@ fn entry_xml(manager: Id, outage: &Outage, public_name: &Name) -> Html {
         include_str!("entry.xml"),
         id = uuid_urn(&format!("{manager} {public_name} {}", from.0)),
         state = state,
+        title = title,
         target = target,
         from = timestamp(*from),
         updated = timestamp(last_changed(outage)),
@@ -238,8 +250,14 @@ mod tests {
     #[test]
     fn a_feed_is_valid_xml_whatever_its_texts_contain() {
         let title = "A <b> & 'c'\u{fffe}";
-        let one =
-            feed_xml(Id(7), title, &[outage(Some(240_000)), outage(None)], Name::clone, Wall(1));
+        let one = feed_xml(
+            Id(7),
+            title,
+            &[outage(Some(240_000)), outage(None)],
+            Name::clone,
+            Name::to_string,
+            Wall(1),
+        );
         assert_eq!(left_open(&one), [""; 0], "{one}");
         assert!(one.contains("<title>A &lt;b&gt; &amp; &#39;c&#39;\u{fffd}: outages</title>"));
         assert!(one.contains(
@@ -248,7 +266,7 @@ mod tests {
         assert!(one.contains("<title>web was down for 4 min</title>"), "{one}");
         assert!(one.contains("<title>web is down</title>"), "{one}");
         assert!(one.contains("<updated>2026-12-01T22:04:00.000Z</updated>\n<author>"), "{one}");
-        let none = feed_xml(Id(7), "x", &[], Name::clone, Wall(0));
+        let none = feed_xml(Id(7), "x", &[], Name::clone, Name::to_string, Wall(0));
         assert_eq!(left_open(&none), [""; 0], "{none}");
         assert!(none.contains("<updated>1970-01-01T00:00:00.000Z</updated>"), "{none}");
         assert_eq!(left_open("<?xml?><feed><a></feed>"), ["feed", "a"]);
@@ -257,7 +275,7 @@ mod tests {
     #[test]
     fn an_outage_keeps_its_id_when_it_ends() {
         let ids = |outage, manager| {
-            let text = feed_xml(Id(manager), "x", &[outage], Name::clone, Wall(0));
+            let text = feed_xml(Id(manager), "x", &[outage], Name::clone, Name::to_string, Wall(0));
             let ids: Vec<String> =
                 text.split("<id>").skip(1).map(|t| t[..45].to_string()).collect();
             ids

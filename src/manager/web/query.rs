@@ -90,6 +90,7 @@ impl Query {
             .chain(view.group(target))
             .chain(view.tags(target));
         names.any(|name| self.matches_text(name.as_str()))
+            || self.matches_text(view.title_of(view.display_name(target)))
             || view.address(target).is_some_and(|address| self.matches_text(&address))
     }
 

@@ -134,11 +134,15 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
 /// Returns the label to display for `targets`, which are all in the state class `class`.
 ///
 /// The `Unreachable` class also covers targets that have no results. If none of `targets` is
-/// actually unreachable, a more specific label is returned, such as "without results".
+/// actually unreachable, a more specific label is returned, such as "without results". Likewise,
+/// muted targets are called paused if all of them are.
 fn class_label<'t>(
     class: StateClass,
-    targets: impl Iterator<Item = &'t ListedTarget>,
+    mut targets: impl Iterator<Item = &'t ListedTarget>,
 ) -> &'static str {
+    if class == StateClass::Muted && targets.all(|target| target.overall.is_paused()) {
+        return Status::Paused.complement();
+    }
     if class != StateClass::Unreachable {
         return class.as_str();
     }
@@ -208,7 +212,7 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
     let is_partial = targets_in(view, worst).any(|target| target.overall.is_partly_down);
     let (colour, state) = match worst {
         StateClass::Up if is_partial => (StateClass::Slow, "up, but not from every location"),
-        StateClass::Muted => (StateClass::Muted, "muted"),
+        StateClass::Muted => (worst, class_label(worst, targets_in(view, worst))),
         StateClass::Slow
             if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
         {
@@ -357,6 +361,7 @@ fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
     let mut agents =
         view.agents.iter().filter(|agent| operator.config(target).probed_by(&agent.name));
     matches!(target.overall.state, State::Stale | State::Unknown)
+        && !target.overall.is_paused()
         && agents.all(|agent| agent.is_lost)
 }
 
@@ -368,7 +373,7 @@ fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
             "<a class=\"i {}\" href=\"target/{}\">{}</a>",
             target.class(),
             name,
-            name
+            view.title_of(name)
         ));
     }
     if problems.len() > PROBLEM_NAMES_MAX {
@@ -395,7 +400,7 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
 }
 
 fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
-    let name = target_link(row.target);
+    let name = target_link(view, row.target);
     let class = row.class;
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
@@ -530,6 +535,10 @@ fn add_table<'r>(
     for TargetRow { status, target } in rows {
         let name = status.name;
         let mut keywords = table.view.tags(target).join(" ");
+        let title = table.view.title_of(name);
+        if title != name.as_str() {
+            keywords += &format!(" {name}");
+        }
         let mut address = table.view.address(target);
         // The line below a target with a problem has its address already. Keep the address among
         // the keywords, so that the page's filter still finds it.
@@ -541,7 +550,7 @@ fn add_table<'r>(
             "<a href=\"target/{}\" data-t=\"{}\">{}</a><small>{}</small>",
             name,
             keywords,
-            name,
+            title,
             address
         );
         let cells = [heading, table.detail_line(status)];
@@ -579,7 +588,7 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: &
     for target in &members {
         let names =
             if target.class() == StateClass::Down { &mut down_names } else { &mut other_names };
-        names.push(view.display_name(target).as_str());
+        names.push(view.title_of(view.display_name(target)));
     }
     let state = if query.has_filter() {
         // Omit the group's status summary, because the filter may hide some of its targets and make
@@ -626,7 +635,10 @@ fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> Html {
     let muted = members.iter().filter(|target| target.class() == StateClass::Muted).count();
     let count = match (up + muted == total, muted) {
         (true, 0) => format!("{total} up"),
-        (true, _) => format!("{up} up, {muted} muted"),
+        (true, _) => {
+            let others = members.iter().copied().filter(|target| target.class() != StateClass::Up);
+            format!("{up} up, {muted} {}", class_label(StateClass::Muted, others))
+        }
         (false, _) => format!("{up} of {total} up"),
     };
     let count = element("small", &count);

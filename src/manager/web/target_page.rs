@@ -92,7 +92,7 @@ fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
 /// Adds the banner with the target's state, how long it has lasted, and the target's group and
 /// tags.
 fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &ListedTarget) {
-    let heading = html!("{} is {}", status.name, status.status().complement());
+    let heading = html!("{} is {}", view.title_of(status.name), status.status().complement());
 
     let mut labels = Vec::from_iter(view.address(target));
     labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));
@@ -103,7 +103,11 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     }
     let mut notes = vec![notes_html(view, status)];
     notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
-    notes.extend(status.muted.map(|cause| html!("no alerts ({})", cause.to_string())));
+    if status.is_paused() {
+        notes.push(html!("It is not checked until it is resumed"));
+    } else {
+        notes.extend(status.muted.map(|cause| html!("no alerts ({})", cause.to_string())));
+    }
     parts.push(Html::join(notes, " · "));
     let separator = if status.state == State::Up { " · " } else { ": " };
     let explanation = element("p", Html::join(parts, separator));
@@ -274,6 +278,9 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Htm
         }
     };
 
+    if view.title_of(status.name) != status.name.as_str() {
+        out += html!("<dt>Name</dt><dd>{}</dd>", status.name);
+    }
     if let Some(public_name) = view.public_name(status.name.as_str()) {
         if public_name != status.name {
             out += html!("<dt>Public name</dt><dd>{}</dd>", public_name);

@@ -190,6 +190,13 @@ impl View {
         self.shown_name(&self.config(target).name)
     }
 
+    /// Returns the text by which people know the target that this view calls `name`: its title, or
+    /// else that name. Links use the name.
+    pub fn title_of<'a>(&'a self, name: &'a Name) -> &'a str {
+        let target = self.find_by_display_name(name.as_str());
+        target.and_then(|target| self.config(target).title.as_deref()).unwrap_or(name.as_str())
+    }
+
     pub fn group(&self, target: &ListedTarget) -> Option<&Name> {
         self.config(target).group.as_ref()
     }

@@ -269,8 +269,8 @@ fn titles_goals_and_quiet_hours_are_read_and_written_back() {
         "alerts": [{"name": "phone", "run": ["/n"], "quiet": "22:00-07:00"}]}"#;
     let parsed = fleet(text);
     assert_eq!(fleet(&parsed.to_json()), parsed);
-    let titles: Vec<_> = parsed.targets.iter().map(FleetTarget::title_or_name).collect();
-    assert_eq!(titles, ["厨房のノート", "b"]);
+    let titles: Vec<_> = parsed.targets.iter().map(|target| target.title.as_deref()).collect();
+    assert_eq!(titles, [Some("厨房のノート"), None]);
 
     for (good, bad, path) in [
         ("99.9", "false", "groups[0].goal"),

@@ -151,7 +151,7 @@ fn notes(
         notes.extend(remarks(target, &snapshot.agents, snapshot.now, &snapshot.zone));
         let missing = describe_missing_agents(target, &snapshot.agents);
         notes.extend(missing.filter(|missing| said.insert(missing.clone())));
-        notes.extend(target.muted.map(|cause| cause.to_string()));
+        notes.extend(target.muted.filter(|_| !target.is_paused()).map(|cause| cause.to_string()));
         all.push(text::escape(&notes.join(", ")).into_owned());
     }
     all
@@ -251,13 +251,14 @@ fn shortened(name: &str, max_len: usize) -> String {
     format!("{}…{}", &name[..max_len.max(4) - 1 - tail], &name[name.len() - tail..])
 }
 
-/// Returns the name of the state, in parentheses if the target is muted.
+/// Returns the name of the state, in parentheses if the target is muted but still probed.
 fn state_label(target: &TargetStatus<'_>) -> String {
-    if target.is_paused() {
-        return "paused".to_string();
-    }
     let word = target.status().word();
-    if target.muted.is_some() { format!("({word})") } else { word.to_string() }
+    if target.muted.is_some() && !target.is_paused() {
+        format!("({word})")
+    } else {
+        word.to_string()
+    }
 }
 
 fn style(class: StateClass) -> Style {

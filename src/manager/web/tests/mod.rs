@@ -7,6 +7,7 @@ mod many;
 mod paging;
 mod scenes;
 mod sites;
+mod titles;
 
 use std::path::Path;
 

@@ -67,11 +67,6 @@ impl FleetTarget {
         TargetAddress::new(&self.address, &self.kind)
     }
 
-    /// Returns the text by which people know the target: its title, or else its name.
-    pub(crate) fn title_or_name(&self) -> &str {
-        self.title.as_deref().unwrap_or(self.name.as_str())
-    }
-
     /// Returns whether the target has the default name that is derived from its address.
     pub fn is_named_by_address(&self) -> bool {
         let default_name = default_name_for(&self.full_address());
