@@ -192,7 +192,7 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
     if target.is_paused() {
-        return Some(Cell::with_text(StateClass::Muted, NO_DATA));
+        return Some(Cell::with_text(StateClass::Muted, "-"));
     }
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, NO_DATA));

@@ -166,9 +166,15 @@ pub(super) fn is_pushover(url: &HttpUrl) -> bool {
     url.target.split('?').next() == Some("/1/messages.json")
 }
 
-/// Inserts zero-width spaces so that chat services don't turn the text into mentions or links.
+/// Inserts zero-width spaces so that chat services don't turn the text into mentions or links,
+/// or a line that starts with a target's title into a heading, a quotation or a list.
 fn defuse_links(text: &str) -> String {
-    let text = text.replace('@', "@\u{200b}").replace("://", ":\u{200b}//");
+    let mut lines = Vec::new();
+    for line in text.split('\n') {
+        let is_markup = line.trim_start().starts_with(['#', '>', '-', '+']);
+        lines.push(format!("{}{line}", if is_markup { "\u{200b}" } else { "" }));
+    }
+    let text = lines.join("\n").replace('@', "@\u{200b}").replace("://", ":\u{200b}//");
     text.replace("](", "]\u{200b}(")
 }
 
@@ -554,6 +560,12 @@ pub(super) mod tests {
         PayloadFormat::PagerDuty,
         PayloadFormat::Alertmanager,
     ];
+
+    #[test]
+    fn a_title_at_the_start_of_a_line_is_not_markup() {
+        let text = defuse_links("hq: # till down\n# till down\n> oven up\nnas up");
+        assert_eq!(text, "hq: # till down\n\u{200b}# till down\n\u{200b}> oven up\nnas up");
+    }
 
     #[test]
     fn every_request_is_as_the_service_documents_it() {
