@@ -40,6 +40,8 @@ pub(in crate::manager::board) struct LiveAgent {
     pub awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down, while it is down.
     pub uplink_down: Option<Wall>,
+    /// Whether the agent had anchors when `uplink_down` was last updated.
+    has_anchors: bool,
     pub(super) guess: Option<Guess>,
     /// Whether the agent has reported a probe result or a skipped probe since it was last
     /// disconnected.
@@ -158,6 +160,10 @@ impl LiveAgent {
             is_any_responding: states.any(|state| state.is_responding() == Some(true)),
             down_since: rows.timelines().uplink_down(self.no),
         });
+        // An outage that rested on anchors could never end once they are all paused or removed.
+        if std::mem::replace(&mut self.has_anchors, anchors.is_some()) && anchors.is_none() {
+            self.uplink_down = None;
+        }
         let reported = self.link.as_ref().and_then(|link| link.offline);
         self.uplink_down = offline_since(self.uplink_down, anchors, reported);
     }
