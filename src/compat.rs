@@ -439,6 +439,7 @@ pub(crate) mod in_manager_command {
 
 pub(crate) mod in_manager_command_add {
     pub use crate::manager::command::add::{AddOutcome as Added, parse_typed_targets as typed};
+    pub use crate::manager::command::remove::{REMOVE, remove};
 }
 
 pub(crate) mod in_manager_command_alert {
@@ -553,6 +554,17 @@ pub(crate) mod in_model {
         NameInterner as NamesSeen, ProbeSettings as Terms, SettingsInterner as TermsSeen,
         Versioned as Timed,
     };
+}
+
+pub(crate) mod in_model_config {
+    use crate::model::config::Entry;
+    use crate::model::config::edit::{Setting, with_settings};
+
+    /// Returns a copy of `item` with `key` set to a typed value. An empty value or `-` removes the
+    /// key.
+    pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
+        with_settings(item, &[Setting::new(key, if value == "-" { "" } else { value })])
+    }
 }
 
 pub(crate) mod in_net {

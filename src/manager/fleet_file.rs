@@ -15,6 +15,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::manager::pins;
 use crate::model::Wall;
+use crate::model::config::edit::describe_problem;
 use crate::model::config::{
     Catalogue, CatalogueFiles, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, WrittenSecrets,
     locate_problems, parse_fleet,
@@ -188,8 +189,41 @@ pub fn read(path: &Path) -> Result<Fleet> {
 pub fn change<T>(
     path: &Path,
     rule: KeyRule,
-    mut change: impl FnMut(&mut Fleet) -> Result<T>,
+    change: impl FnMut(&mut Fleet) -> Result<T>,
 ) -> Result<T> {
+    revise(path, rule, change).map(|(output, _)| output)
+}
+
+/// A saved change to a fleet file.
+pub(crate) struct Revision {
+    /// The previous content, or `None` if the file is new.
+    before: Option<Vec<u8>>,
+    after: String,
+}
+
+impl Revision {
+    /// Restores the previous content. Returns `false` if there was none, or if another process has
+    /// changed the file since.
+    pub(crate) fn undo(&self, path: &Path) -> Result<bool> {
+        let Some(before) = &self.before else { return Ok(false) };
+        replace(path, self.after.as_bytes(), before)
+    }
+
+    /// Saves the change again after [`Revision::undo`].
+    pub(crate) fn redo(&self, path: &Path) -> Result<()> {
+        if replace(path, self.before.as_deref().unwrap_or_default(), self.after.as_bytes())? {
+            return Ok(());
+        }
+        Err(Error::new(format!("another process has changed {}: try again", path.display())))
+    }
+}
+
+/// Like [`change`], but also returns what was saved, or `None` if the fleet is as it was.
+pub(crate) fn revise<T>(
+    path: &Path,
+    rule: KeyRule,
+    mut change: impl FnMut(&mut Fleet) -> Result<T>,
+) -> Result<(T, Option<Revision>)> {
     loop {
         let bytes = READ.run(path, b"")?;
         let before = match &bytes {
@@ -198,24 +232,34 @@ pub fn change<T>(
         };
         let mut fleet = before.clone();
         let output = change(&mut fleet)?;
-        if fleet == before {
-            return Ok(output);
-        }
+        // Compare the text, because an entry that was parsed again lacks its derived fields.
         let text = fleet.to_json();
+        if fleet == before || text == before.to_json() {
+            return Ok((output, None));
+        }
         if text.len() > FLEET_BYTES_MAX {
             let limit = format_size(FLEET_BYTES_MAX as u64);
             return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
         }
-        parse_and_check(text.as_bytes(), path, effective_key_rule(path, rule))?;
+        let rule = effective_key_rule(path, rule);
+        if let Err(problems) = find_problems(text.as_bytes(), path, rule, KeyFiles::Open) {
+            let lines = problems.iter().map(|problem| describe_problem(&text, problem));
+            return Err(Error::new(lines.collect::<Vec<_>>().join("\n")));
+        }
 
-        let expected = bytes.unwrap_or_default();
-        let input = [&expected.len().to_le_bytes(), &expected[..], text.as_bytes()].concat();
-        if let Some(warning) = REPLACE.run(path, &input)? {
-            let warning = text::escape_lines(&String::from_utf8_lossy(&warning));
-            let _ = io::stderr().write_all(warning.as_bytes());
-            return Ok(output);
+        if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes())? {
+            return Ok((output, Some(Revision { before: bytes, after: text })));
         }
     }
+}
+
+/// Runs [`REPLACE`], and prints its warning. Returns `false` if the content is not as `expected`.
+fn replace(path: &Path, expected: &[u8], new: &[u8]) -> Result<bool> {
+    let input = [&expected.len().to_le_bytes(), expected, new].concat();
+    let Some(warning) = REPLACE.run(path, &input)? else { return Ok(false) };
+    let warning = text::escape_lines(&String::from_utf8_lossy(&warning));
+    let _ = io::stderr().write_all(warning.as_bytes());
+    Ok(true)
 }
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].

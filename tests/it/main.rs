@@ -9,6 +9,7 @@ mod bugs;
 mod check;
 #[cfg(unix)]
 mod ci;
+mod edit;
 mod first;
 mod fleet;
 mod guest;

@@ -224,6 +224,13 @@ fn secret_value_offset(text: &str) -> Option<usize> {
 }
 
 fn redact_url(text: &str) -> String {
+    // Schedules such as `heartbeat:@daily` and `heartbeat:*/5 * * * *` only resemble a login and a path.
+    let schedule = text.split_once("heartbeat:").map(|(_, schedule)| schedule);
+    if schedule.is_some_and(|schedule| schedule.starts_with('@') || schedule.contains(" *"))
+        && !text.contains("://")
+    {
+        return text.to_string();
+    }
     let (scheme, rest) = text.split_at(text.find("://").map_or(0, |at| at + "://".len()));
     let (login, rest) = match rest.split_once('@') {
         Some((login, after)) if !scheme.is_empty() || login.contains(':') => {

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
 
-use crate::manager::command::add::forget;
 use crate::manager::command::control_client::{
     FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, TOKEN_FILE,
     send_request_or_fail,
 };
+use crate::manager::command::remove::forget;
 use crate::manager::command::{alert, invite, reload, report, silence, status};
 use crate::manager::display::view;
 use crate::manager::runtime::Core;

@@ -8,16 +8,20 @@ pub mod args;
 pub mod audit;
 pub mod control_client;
 mod control_server;
+mod editor;
 pub mod export;
 mod invite;
 pub mod keygen;
 pub mod live;
+mod maintenance;
 pub mod menu;
 mod owner;
 pub mod rehearse;
 mod reload;
+pub(crate) mod remove;
 pub mod report;
 pub mod serve;
+mod set;
 pub mod silence;
 mod site_status;
 pub mod status;
@@ -33,6 +37,7 @@ use crate::base::text;
 use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files;
+use editor::FleetEditor;
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -58,7 +63,11 @@ pub const COMMANDS: &[(&Program, Command)] = &[
     (&alert::PROGRAM, alert::command),
     (&export::PROGRAM, |args| owner::run_as_owner(args, export::command)),
     (&add::ADD, add::add),
-    (&add::REMOVE, add::remove),
+    (&set::SET, |args| set::set(args, &FleetEditor::open_or_create(args)?)),
+    (&remove::REMOVE, remove::remove),
+    (&set::PAUSE, |args| set::pause(args, &FleetEditor::open(args)?)),
+    (&set::RESUME, |args| set::resume(args, &FleetEditor::open(args)?)),
+    (&maintenance::PROGRAM, |args| maintenance::command(args, &FleetEditor::open(args)?)),
     (&invite::INVITE, invite::invite),
     (&invite::REVOKE, invite::revoke),
     (&validate::PROGRAM, validate::command),
@@ -68,8 +77,11 @@ pub const COMMANDS: &[(&Program, Command)] = &[
 
 /// Words that users commonly try as commands, each with the actual command to suggest.
 const SYNONYMS: &[(&[&str], &str)] = &[
-    (&["pause", "mute", "disable", "snooze", "ack", "acknowledge", "maintenance"], "silence"),
-    (&["resume", "unpause", "unmute", "enable"], "unsilence"),
+    (&["mute", "snooze", "ack", "acknowledge"], "silence"),
+    (&["unmute"], "unsilence"),
+    (&["disable", "stop", "suspend"], "pause"),
+    (&["enable", "unpause"], "resume"),
+    (&["edit", "change", "modify", "update", "rename", "config", "get"], "set"),
     (&["delete", "del", "rm"], "remove"),
     (&["list", "ls", "show"], "status"),
     (&["start", "run", "daemon"], "serve"),

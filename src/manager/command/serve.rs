@@ -47,22 +47,26 @@ pub const MENU: Program = Program {
     opts: MONITORING,
     more: "\
 Commands (each with --help):
-  serve     monitor without the menu, logging events to stderr
-  watch     show the live view, or stream records as JSON into a pipe
-  status    show what is up and down now
-  report    report availability and latency over a period
-  rehearse  show which alerts other rules would have sent
-  audit     check the history for missing records
-  silence   mute alerts for some targets temporarily
-  unsilence lift a silence
-  alert     send a test message to an alert receiver
-  export    print a period of the history
-  add       add targets to the fleet file
-  remove    remove targets from the fleet file
-  invite    let an agent join
-  revoke    remove an agent and revoke its key
-  validate  check a fleet file
-  keygen    generate keys for the links to agents",
+  serve       monitor without the menu, logging events to stderr
+  watch       show the live view, or stream records as JSON into a pipe
+  status      show what is up and down now
+  report      report availability and latency over a period
+  rehearse    show which alerts other rules would have sent
+  audit       check the history for missing records
+  silence     mute alerts for some targets temporarily
+  unsilence   lift a silence
+  alert       send a test message to an alert receiver
+  export      print a period of the history
+  add         add targets to the fleet file
+  set         change the settings of a target, a receiver or the fleet
+  remove      remove targets or receivers from the fleet file
+  pause       stop probing some targets
+  resume      probe paused targets again
+  maintenance plan times in which alerts are muted
+  invite      let an agent join
+  revoke      remove an agent and revoke its key
+  validate    check a fleet file
+  keygen      generate keys for the links to agents",
     free_max: 0,
 };
 

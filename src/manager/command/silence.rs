@@ -46,7 +46,7 @@ pub const UNSILENCE: Program = Program {
     usage: &["tcpmon-manager unsilence PATTERN...|--all [--data DIR]"],
     opts: &["--all  lift every silence", DATA],
     more: "Give the same PATTERN that you gave to silence, or one that matches several of them.\n\
-           To end a maintenance window, edit the fleet file.",
+           To end a maintenance window, run maintenance PATTERN none.",
     free_max: PATTERNS_MAX,
 };
 

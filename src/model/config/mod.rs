@@ -43,8 +43,14 @@ pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,
 };
-pub use schema::{Entry, settings, with_setting};
+pub use schema::{Entry, settings};
 pub use script::{Exchange, RawStep, script_json};
+
+pub(crate) use fleet::edit;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_model_config::*;
 
 pub const AGENTS_MAX: usize = 1_000;
 /// Maximum number of targets, both per fleet and per agent.

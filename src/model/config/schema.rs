@@ -11,8 +11,8 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::parse_context::{KeyPath, ParseContext, parse, quoted};
-use super::{Problem, duration_in_range, integer_in_range};
+use super::parse_context::{KeyPath, ParseContext, quoted};
+use super::{duration_in_range, integer_in_range};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::Template;
 use crate::base::text::closest_match;
@@ -374,6 +374,15 @@ impl<'v> ParseContext<'_, 'v> {
             return item;
         }
 
+        let names = self.read_keys(&mut item);
+        self.check_members(&names);
+        item.check(self);
+        item
+    }
+
+    /// Reads the values of this object into `item`, without checking how they combine. Returns the
+    /// names of the keys that `item` can have.
+    pub(super) fn read_keys<T: Entry>(&mut self, item: &mut T) -> Vec<&'static str> {
         let mut members = Vec::new();
         self.value.each_member(|member| {
             if members.len() < MEMBERS_MAX {
@@ -383,11 +392,7 @@ impl<'v> ParseContext<'_, 'v> {
         let object = ParseContext { value: self.value, path: self.path, problems: self.problems };
         let mut keys = Keys { object: Some(object), members, ..Keys::default() };
         item.keys(&mut keys);
-
-        let names = keys.names;
-        self.check_members(&names);
-        item.check(self);
-        item
+        keys.names
     }
 
     /// Reports unknown and duplicate keys.
@@ -406,7 +411,7 @@ impl<'v> ParseContext<'_, 'v> {
     }
 }
 
-fn unknown_key_message(key: &str, names: &[&str]) -> String {
+pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {
     let found = quoted(key);
     match closest_match(key, names.iter().copied()) {
         Some(name) => format!("unknown key {found}: did you mean \"{name}\"?"),
@@ -465,14 +470,17 @@ pub fn to_json_line<T: Entry>(item: &T) -> String {
 
 /// Like [`to_json_line`], but for display: secrets are redacted.
 pub(super) fn to_redacted_json_line<T: Entry>(item: &T) -> String {
-    let defaults = serialize(T::default()).written;
-    let mut members = Vec::new();
-    for member in serialize_redacted(item.clone()).written {
-        if member.always || !defaults.contains(&member) {
-            members.push(format!("\"{}\": {}", member.name, member.json));
-        }
-    }
+    let members = redacted_members(item).into_iter();
+    let members: Vec<_> = members.map(|(name, json)| format!("\"{name}\": {json}")).collect();
     format!("{{ {} }}", members.join(", "))
+}
+
+/// Like [`non_default_members`] for one item, but for display: secrets are redacted.
+pub(super) fn redacted_members<T: Entry>(item: &T) -> Vec<(&'static str, String)> {
+    let defaults = serialize(T::default()).written;
+    let mut members = serialize_redacted(item.clone()).written;
+    members.retain(|member| member.always || !defaults.contains(member));
+    members.into_iter().map(|member| (member.name, member.json)).collect()
 }
 
 /// Returns `[key, value, description]` for every key of `item` except `comment`, for display to
@@ -509,83 +517,6 @@ fn display_value(json: &str) -> String {
         return strings.join(", ");
     }
     String::read(&value).unwrap_or_else(|_| json.to_string())
-}
-
-/// Returns a copy of `item` with `key` set to a value that a user typed.
-///
-/// Quotes and brackets are optional, so `30s`, `30` (seconds) and `attic, cellar` are all accepted.
-/// An empty value or `-` removes the key. References to other targets or agents are not validated.
-///
-/// # Errors
-///
-/// Fails if the key is unknown or no interpretation of the value is valid.
-pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
-    let names = serialize(item.clone()).names;
-    if !names.contains(&key) {
-        return Err(unknown_key_message(key, &names));
-    }
-
-    let other_members: Vec<String> = non_default_members(std::iter::once(item.clone()))
-        .flatten()
-        .filter(|(name, _)| *name != key)
-        .map(|(name, json)| format!("{}:{json}", quote(name)))
-        .collect();
-    if matches!(value, "" | "-") {
-        return parse_members(&other_members, key);
-    }
-
-    let mut errors = Vec::new();
-    for json in json_interpretations(key, value) {
-        let mut members = other_members.clone();
-        members.push(format!("{}:{json}", quote(key)));
-        match parse_members(&members, key) {
-            Ok(item) => return Ok(item),
-            Err(error) => errors.push(error),
-        }
-    }
-
-    // Skip the first error, which comes from parsing the input as raw JSON and is usually a syntax
-    // error. Of the rest, prefer a validation error to a type mismatch ("expected ..."), because it
-    // is more informative.
-    let errors = &errors[1..];
-    let validation_error = errors.iter().find(|error| !error.starts_with("expected"));
-    Err(validation_error.unwrap_or(&errors[0]).clone())
-}
-
-/// Returns the JSON values that a user's input could mean, in the order in which to try them: raw
-/// JSON, a string, a list of strings, and a number of seconds.
-fn json_interpretations(key: &str, value: &str) -> Vec<String> {
-    let words: Vec<_> =
-        value.split([',', ' ']).filter(|word| !word.is_empty()).map(quote).collect();
-    let mut candidates = vec![value.to_string(), quote(value), format!("[{}]", words.join(","))];
-    // Treat a bare number as seconds, except for the `slow` threshold. That setting requires a
-    // unit, because users are more likely to mean milliseconds.
-    if key != "slow" {
-        if let Ok(seconds) = value.parse::<u32>() {
-            candidates.push(quote(&format!("{seconds}s")));
-        }
-    }
-    candidates
-}
-
-/// Parses an object from its `"key":value` members. In the error message, each problem is prefixed
-/// with its JSON path, unless it concerns `edited_key`, the setting that the user is changing.
-fn parse_members<T: Entry>(members: &[String], edited_key: &str) -> Result<T, String> {
-    let json = format!("{{{}}}", members.join(","));
-    let problems = match parse(json.as_bytes(), |cx| cx.entry()) {
-        Ok(item) => return Ok(item),
-        Err(problems) => problems,
-    };
-
-    let mut messages = Vec::new();
-    for Problem { path, text, .. } in problems {
-        if path.is_empty() || path.starts_with(edited_key) {
-            messages.push(text);
-        } else {
-            messages.push(format!("{path}: {text}"));
-        }
-    }
-    Err(messages.join("; "))
 }
 
 /// Serializes `items` as a JSON array without whitespace.

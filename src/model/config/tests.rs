@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::schema::to_json_line;
 use super::*;
 use crate::base::units::AddressFilter;
 use crate::model::{ProbeSettings, Target};
@@ -216,32 +215,6 @@ fn a_list_with_too_many_entries_is_rejected() {
         let problems = read(max + 1).unwrap_err();
         let want = format!("expected at most {max} entries, found {}", max + 1);
         assert_eq!((problems.len(), &problems[0].text), (1, &want), "{list}");
-    }
-}
-
-#[test]
-fn typed_values_change_settings_or_are_rejected() {
-    let web = FleetTarget::new("web".parse().unwrap(), "w:80".parse().unwrap());
-    let web = with_setting(&web, "interval", "30s").unwrap();
-    let start = r#"{ "name": "web", "address": "w:80""#;
-    for (key, value, expected) in [
-        ("interval", "5", r#", "interval": "5s" }"#),
-        ("retries", "2", r#", "interval": "30s", "retries": 2 }"#),
-        ("down_after", "5", r#", "interval": "30s", "down_after": 5 }"#),
-        ("agents", "attic, cellar", r#", "interval": "30s", "agents": ["attic", "cellar"] }"#),
-        ("tags", "7", r#", "interval": "30s", "tags": ["7"] }"#),
-        ("interval", "-", " }"),
-    ] {
-        let changed = with_setting(&web, key, value).map(|target| to_json_line(&target));
-        assert_eq!(changed, Ok(format!("{start}{expected}")), "{key} {value}");
-    }
-    for (key, value, expected) in [
-        ("interval", "99ms", "expected 100ms to 7d, found \"99ms\""),
-        ("retries", "11", "expected a whole number from 0 to 10, found \"11\""),
-        ("intervl", "1s", "unknown key \"intervl\": did you mean \"interval\"?"),
-        ("address", "-", "\"address\" is missing"),
-    ] {
-        assert_eq!(with_setting(&web, key, value).unwrap_err(), expected, "{key} {value}");
     }
 }
 

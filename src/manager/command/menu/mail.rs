@@ -9,8 +9,8 @@ use crate::base::error::{Error, Result};
 use crate::base::secret::{Credentials, Secret, Template, split_login, split_user_info};
 use crate::manager::fleet_file;
 use crate::model::Name;
-use crate::model::alert::{AlertRule, DeliveryMethod, MailSettings, Mailbox};
-use crate::model::config::Fleet;
+use crate::model::alert::{Mailbox, SmtpUrl, UrlTemplate};
+use crate::model::config::edit::{Section, Selector, Setting};
 use crate::sys::files::{self, FileOperation, Owner};
 
 const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
@@ -29,11 +29,10 @@ pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
     });
 
 /// An e-mail alert receiver that the user has entered, but that is not in the fleet file yet.
-#[derive(Clone)]
 pub(super) struct NewMailReceiver {
     name: Name,
     /// The settings, without any password.
-    settings: MailSettings,
+    settings: Vec<Setting>,
     /// The user name and password from the URL.
     login: Option<Credentials>,
 }
@@ -61,10 +60,15 @@ impl NewMailReceiver {
         // Use the login name as the sender if it is an e-mail address, because mail providers only
         // let an account send from its own address.
         let account = login.as_ref().and_then(|login| login.user.expose().parse().ok());
-        let from = account.unwrap_or_else(|| first_recipient.clone());
-        let server = remove_password(url).parse()?;
-        let settings =
-            MailSettings { server, password: None, password_file: None, from, to, cert: None };
+        let from: Mailbox = account.unwrap_or_else(|| first_recipient.clone());
+        let server = remove_password(url);
+        // Check the URL now, so that nobody types a password in vain.
+        server.parse::<UrlTemplate<SmtpUrl>>()?;
+        let settings = vec![
+            Setting::new("smtp", &server),
+            Setting::new("from", &from.to_string()),
+            Setting::new("to", addresses),
+        ];
         Ok(NewMailReceiver { name: name.parse()?, settings, login })
     }
 
@@ -77,13 +81,8 @@ impl NewMailReceiver {
         ))
     }
 
-    /// Fails if `fleet` already has a receiver with this name.
-    pub(super) fn check_name(&self, fleet: &Fleet) -> Result<()> {
-        let name = &self.name;
-        if fleet.alerts.iter().any(|rule| rule.name == *name) {
-            return Err(format!("an alert is already named {name}: remove it first").into());
-        }
-        Ok(())
+    pub(super) fn entry(&self) -> Selector {
+        Selector::new(Section::Alert, self.name.as_str())
     }
 }
 
@@ -94,30 +93,24 @@ fn remove_password(url: &str) -> String {
 }
 
 impl Menu<'_> {
-    /// Saves the receiver's password, and returns the receiver's configuration. `typed` is the
+    /// Saves the receiver's password, and returns all of the receiver's settings. `typed` is the
     /// password that the user entered at the prompt, if there was a prompt.
-    pub(super) fn complete_mail_receiver(
+    pub(super) fn mail_settings(
         &self,
-        receiver: NewMailReceiver,
+        receiver: &NewMailReceiver,
         typed: Option<&str>,
-    ) -> Result<AlertRule> {
-        let NewMailReceiver { name, mut settings, login } = receiver;
-        if let Some(login) = &login {
-            let password = typed.unwrap_or(login.password.expose());
-            // A reference such as `${VARIABLE}` reveals no secret, so it can go into the fleet
-            // file.
-            match password.parse::<Template>() {
-                Ok(variable) if variable.redacted() == password && variable.has_variables() => {
-                    settings.password = Some(variable);
-                }
-                _ => settings.password_file = Some(self.save_password(&name, password)?),
+    ) -> Result<Vec<Setting>> {
+        let mut settings = receiver.settings.clone();
+        let Some(login) = &receiver.login else { return Ok(settings) };
+        let password = typed.unwrap_or(login.password.expose());
+        // A reference such as `${VARIABLE}` reveals no secret, so it can go into the fleet file.
+        settings.push(match password.parse::<Template>() {
+            Ok(variable) if variable.redacted() == password && variable.has_variables() => {
+                Setting::new("password", password)
             }
-        }
-        Ok(AlertRule {
-            name,
-            way: DeliveryMethod::Mail(Box::new(settings)),
-            ..AlertRule::default()
-        })
+            _ => Setting::new("password_file", &self.save_password(&receiver.name, password)?),
+        });
+        Ok(settings)
     }
 
     /// Writes a password to a new file, and returns the path to put into the fleet file.

@@ -4,9 +4,11 @@
 //! validated against the whole fleet file and saved before it takes effect. User input and external
 //! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
 
+mod commands;
 mod edit;
+mod input;
 mod mail;
-mod maintenance;
+mod screen;
 
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -14,24 +16,26 @@ use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
 use crate::base::secret::HIDDEN;
-use crate::base::text;
+use crate::base::text::{self, redact::redact_input};
 use crate::base::time_zone::Zone;
 use crate::manager::command::live::{self, AskManager};
-use crate::manager::command::{add, control_client};
+use crate::manager::command::{add, control_client, editor};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::Name;
-use crate::model::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule};
+use crate::model::config::edit::{Section, Selector, Setting};
+use crate::model::config::{Fleet, FleetTarget, KeyRule};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
 pub(super) use mail::WRITE_PASSWORD;
 
-const MAIN: [&str; 4] = [
+const MAIN: [&str; 5] = [
     "  1  create or load a configuration",
     "  2  view and modify it",
     "  3  real-time results",
     "  4  exit",
+    "  or a command, such as status NAME, silence, report or set --help",
 ];
 const FILE_HELP: &str =
     "Type a file name, or NAME=HOST:PORT to add a target to the file in brackets.";
@@ -67,10 +71,7 @@ impl Menu<'_> {
     pub fn run(&self, console: &mut Console<'_>) -> io::Result<()> {
         loop {
             self.print_overview(console)?;
-            let choice = console.prompt("> ", &MAIN, |text| match text {
-                "1" | "2" | "3" | "4" => Ok(text.to_string()),
-                _ => Err(Error::new("expected a number from 1 to 4")),
-            })?;
+            let choice = self.run_commands_until_choice(console)?;
             let is_loaded = self.core.is_none_or(|core| core.fleet_path().is_some());
             match choice.as_deref() {
                 None | Some("4") => return self.print_exit_hint(console),
@@ -78,6 +79,27 @@ impl Menu<'_> {
                 Some("3") if is_loaded => live::run(self.ask, console.lines, None),
                 Some(_) => self.load_or_create(console)?,
             }
+        }
+    }
+
+    /// Runs the commands that are typed at the first prompt. Returns the number of the item that the
+    /// user then chooses, or `None` if the user leaves.
+    fn run_commands_until_choice(&self, console: &mut Console<'_>) -> io::Result<Option<String>> {
+        loop {
+            let words = console.prompt("> ", &MAIN, |text| {
+                let words = commands::split_words(&commands::normalize(text))?;
+                let is_command =
+                    words.first().is_some_and(|word| commands::find_program(word).is_some());
+                if is_command || matches!(text, "1" | "2" | "3" | "4") {
+                    return Ok(words);
+                }
+                Err(Error::new("expected a number from 1 to 4, or a command"))
+            })?;
+            let Some(mut words) = words else { return Ok(None) };
+            if commands::find_program(&words[0]).is_none() {
+                return Ok(words.pop());
+            }
+            self.run_command(console, &words)?;
         }
     }
 
@@ -128,7 +150,7 @@ impl Menu<'_> {
     ) -> io::Result<bool> {
         let heartbeats = targets.into_iter().filter(|target| target.kind.has_check_in_url());
         let names: Vec<Name> = heartbeats.map(|target| target.name.clone()).collect();
-        match add::heartbeat_urls(&names, self.ask) {
+        match editor::heartbeat_urls(&names, self.ask) {
             Ok(urls) => console.print_lines(urls.lines())?,
             Err(error) => console.print_error(&error)?,
         }
@@ -199,9 +221,7 @@ impl Menu<'_> {
     fn add_to_new_file(&self, path: &Path, text: &str) -> Result<Vec<String>> {
         fleet_file::change(path, self.key_rule, |fleet| {
             let hints = add_line(fleet, text)?;
-            if *fleet != Fleet::default() && !files::exists(path) {
-                fleet.zone.clone_from(&self.zone);
-            }
+            editor::set_zone_of_new_file(fleet, path, self.zone.as_ref());
             Ok(hints)
         })
     }
@@ -231,6 +251,9 @@ impl Menu<'_> {
 ///
 /// Returns the file's path and the target. The target is empty if the user typed a path.
 fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
+    if text.contains([':', '=']) && !files::exists(text.as_ref()) {
+        input::require_target(text)?;
+    }
     let is_target = !files::exists(text.as_ref()) && add_line(&mut Fleet::default(), text).is_ok();
     let path = if is_target { default.to_path_buf() } else { PathBuf::from(text) };
     let target = if is_target { text } else { "" };
@@ -247,14 +270,17 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
 /// for the user, for example that a new target will only be pinged.
 fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
     if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
-        let contact = Contact::Dial(address.parse()?);
-        fleet.agents.push(FleetAgent::new(name.parse()?, contact));
+        let agent = Selector::new(Section::Agent, name.parse::<Name>()?.as_str());
+        fleet.set(&agent, &[Setting::new("address", address)], None)?;
         return Ok(Vec::new());
     }
+    input::require_target(text)?;
     // Strip a leading `add`, which users often type, so that it doesn't become the target's name.
-    let text = text.strip_prefix("add ").unwrap_or(text);
-    let rows = add::parse_typed_targets(&[text.to_string()]);
-    Ok(add::add_rows(fleet, &rows).require_none_skipped()?.hints())
+    let words = match text.strip_prefix("add ") {
+        Some(arguments) => commands::split_words(arguments)?,
+        None => vec![text.to_string()],
+    };
+    Ok(add::add_typed(fleet, &words, None)?.hints())
 }
 
 /// The menu's line-based input and output.
@@ -286,6 +312,36 @@ impl<'a> Console<'a> {
         error.to_string().lines().try_for_each(|line| self.print_line(&format!("  {line}")))
     }
 
+    fn print_outcome(&mut self, outcome: Result<String>) -> io::Result<()> {
+        match outcome {
+            Ok(text) => self.print_lines(text.lines()),
+            Err(error) => self.print_error(&error),
+        }
+    }
+
+    /// Asks a question whose default answer is no.
+    fn confirm(&mut self, question: &str) -> io::Result<bool> {
+        let answer =
+            self.prompt(&format!("{question} [y/N] "), &[], |text| match &*text.to_lowercase() {
+                "y" | "yes" => Ok(true),
+                "" | "n" | "no" => Ok(false),
+                _ => Err(Error::new("expected y or n")),
+            })?;
+        Ok(answer == Some(true))
+    }
+
+    /// Prints a line of input that no terminal has echoed. The output of a script often ends up in
+    /// a log, so likely secrets are left out.
+    fn echo(&mut self, line: &str) -> io::Result<()> {
+        if self.hides_input {
+            self.print_line(HIDDEN)
+        } else if line.contains('=') || line.contains("://") {
+            self.print_line(&redact_input(line))
+        } else {
+            self.print_line(line)
+        }
+    }
+
     /// Prompts repeatedly until `accept` succeeds. Returns `None` if the user goes back.
     pub fn prompt<T>(
         &mut self,
@@ -302,7 +358,7 @@ impl<'a> Console<'a> {
                 return Ok(None);
             };
             if self.echoes {
-                self.print_line(if self.hides_input { HIDDEN } else { &line })?;
+                self.echo(&line)?;
             }
 
             match &*line.trim().to_lowercase() {

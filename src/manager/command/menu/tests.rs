@@ -9,9 +9,12 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::*;
-use crate::manager::command::control_server;
+use crate::manager::command::editor::FleetEditor;
+use crate::manager::command::{control_server, set};
 use crate::manager::shared::ManagerOptions;
+use crate::model::config::parse_fleet;
 use crate::model::key::Key;
+use crate::sys::cli;
 use crate::sys::terminal::lines;
 
 fn data() -> PathBuf {
@@ -162,8 +165,165 @@ fn the_word_add_is_no_part_of_a_name() {
         "1\nDIR/new.json\nadd web=127.0.0.1:1\n\n\n2\nadd db=127.0.0.1:2\nadd nas 127.0.0.1:3\n",
         "",
     );
-    let fleet =
-        crate::model::config::parse_fleet(written[0].1.as_bytes(), KeyRule::Waived).unwrap();
+    let fleet = parse_fleet(written[0].1.as_bytes(), KeyRule::Waived).unwrap();
     let names: Vec<&str> = fleet.targets.iter().map(|target| target.name.as_str()).collect();
     assert_eq!(names, ["web", "db", "nas"]);
+}
+
+/// A fleet with an entry for each table of keys.
+const EVERY_TABLE: &str = r#"{
+    "agents": [{"name": "pi", "address": "127.0.0.1:1"}], "groups": [{"name": "shop"}],
+    "targets": ["nas 127.0.0.1:2", "web https://me@127.0.0.1:3/", "ns dns://127.0.0.1/a.example",
+                {"name": "job", "heartbeat": "1d"}, {"name": "cron", "cron": "@daily"}],
+    "maintenance": [{"targets": ["ns"], "weekly": "Sun 02:00-03:00"}],
+    "alerts": [{"name": "hook", "webhook": "http://127.0.0.1:4/"},
+               {"name": "mail", "smtp": "smtp://127.0.0.1:5", "from": "a@h.example", "to": ["b@h.example"]}],
+    "export": [{"name": "db", "influx": "http://127.0.0.1:6/"}]}"#;
+
+/// For each entry of [`EVERY_TABLE`], edits that are separated by ` | `. What follows `>` restores
+/// the entry; without it, empty values do.
+const EDITS: &[(&str, &str)] = &[
+    (
+        "nas",
+        "address=127.0.0.1:9>address=127.0.0.1:2 | interval=1m | timeout=1s | retries=3 | family=4 \
+      | want=closed | tls=true | script=ssh | slow=1s | loss=5 | down_after=7 | up_after=7 \
+      | retry_interval=2s | down_when=any | cert_days=3 | needs_line=true | agents=pi | depends_on=web,ns \
+      | group=shop | tags=a,b | title=Küche | paused=true | goal=99.9 | was=old | comment=7 \
+      | name=disk>name=nas",
+    ),
+    (
+        "web",
+        "server_name=h.example | cert=trusted | method=POST | path=/a | headers.A=1 | request_body={} \
+      | status=200,3xx | body=1 | body_absent=a | json.a.b=1 | json_tests.a={\"max\":1} | redirects=none \
+      | user=you>user=me | password=1",
+    ),
+    ("ns", "answer=127.0.0.1"),
+    ("job", "heartbeat=2d>heartbeat=1d | grace=1h"),
+    ("cron", "cron=@weekly>cron=@daily | zone=UTC"),
+    (
+        "agent:pi",
+        "address=127.0.0.1:7>address=127.0.0.1:1 | dials_in=true address=>dials_in= address=127.0.0.1:1 \
+      | key_file=a.key | anchors=nas | outage_after=1m | line_loss=5 | main_line=127.0.0.0/8 | note=a \
+      | comment=a | name=box>name=pi",
+    ),
+    (
+        "group:shop",
+        "agents=pi | token_file=a | title=a | zone=UTC | goal=99 | comment=a | name=c1>name=shop",
+    ),
+    (
+        "window:1",
+        "targets=nas,web>targets=ns | zone=UTC | exclude=true | title=a | comment=a \
+      | weekly= from=2099-01-01T00:00Z to=2099-01-02T00:00Z>from= to= weekly=Sun_02:00-03:00",
+    ),
+    (
+        "alert:hook",
+        "on=down,up | targets=nas | body=slack | headers.A=1 | proxy=http://127.0.0.1:8 \
+      | timeout=5s | repeat=1h | group_wait=1s | quiet=22:00-07:00 | comment=a | name=chat>name=hook \
+      | webhook= run=a,b>run= webhook=http://127.0.0.1:4/ \
+      | webhook= webhook_file=a>webhook_file= webhook=http://127.0.0.1:4/",
+    ),
+    (
+        "alert:mail",
+        "from=c@h.example>from=a@h.example | to=c@h.example,d@h.example>to=b@h.example | cert=warn \
+      | smtp=smtps://me@127.0.0.1:5 password=1>smtp=smtp://127.0.0.1:5 password= \
+      | smtp=smtps://me@127.0.0.1:5 password_file=a>smtp=smtp://127.0.0.1:5 password_file=",
+    ),
+    (
+        "export:db",
+        "influx=http://127.0.0.1:7/>influx=http://127.0.0.1:6/ | token_file=a | targets=nas \
+      | proxy=http://127.0.0.1:8 | since=1d | timeout=5s | comment=a | name=tsdb>name=db",
+    ),
+    (
+        "--fleet",
+        "zone=UTC | local=true | comment=a | page.title=a | page.note=a | page.hide=nas,group:shop \
+      | page.url=http://h.example/ | page.comment=a | defaults.interval=1m | defaults.timeout=1s \
+      | defaults.retries=3 | defaults.slow=1s | defaults.loss=5 | defaults.down_after=7 \
+      | defaults.up_after=7 | defaults.retry_interval=2s | defaults.down_when=1 | defaults.cert_days=3 \
+      | defaults.key_file=a.key | defaults.comment=a",
+    ),
+];
+
+/// Applies `settings` to `entry` with the `set` command.
+fn set_by_command(path: &Path, entry: &str, settings: &[Setting]) {
+    let mut words = vec![entry.into(), "--config".into(), path.into(), "--data".into()];
+    words.push(path.with_extension("data").into());
+    words.extend(settings.iter().map(|Setting { key, value }| format!("{key}={value}").into()));
+    let args = cli::parse(&set::SET, words).unwrap();
+    let outcome = set::set(&args, &FleetEditor::open(&args).unwrap());
+    assert!(outcome.is_ok(), "{entry} {settings:?}: {outcome:?}");
+}
+
+/// Applies `settings` to `entry` on the menu's settings screen.
+fn set_by_menu(path: &Path, entry: &str, settings: &[Setting]) {
+    let line = match settings {
+        [Setting { key, value }] => format!("{key} {}", if value.is_empty() { "-" } else { value }),
+        _ => settings.iter().map(|Setting { key, value }| format!("{key}='{value}' ")).collect(),
+    };
+    let input = format!("2\n{}\n{line}\n", entry.trim_start_matches('-'));
+    let input = lines(io::Cursor::new(input.into_bytes())).unwrap();
+    let menu = Menu {
+        path: path.to_path_buf(),
+        data: path.with_extension("data"),
+        key_rule: KeyRule::Waived,
+        core: None,
+        ask: &|_| Ok(String::new()),
+        confirms: false,
+        zone: None,
+    };
+    let mut out = Vec::new();
+    menu.run(&mut Console::new(&input, &mut out)).unwrap();
+    let out = String::from_utf8(out).unwrap();
+    assert!(out.contains("Saved "), "{out}");
+    for screen in out.split("Settings of ").skip(1) {
+        let rows: Vec<&str> = screen.lines().take_while(|row| !row.starts_with('>')).collect();
+        assert!(rows.len() < 20 && rows.iter().all(|row| text::width(row) <= 80), "{screen}");
+    }
+}
+
+#[test]
+fn every_key_is_set_and_reset_alike_by_the_command_and_the_menu() {
+    let dir = TempDir::new().unwrap();
+    let fleet = parse_fleet(EVERY_TABLE.as_bytes(), KeyRule::Waived).unwrap();
+    let paths = ["command.json", "menu.json"].map(|name| dir.path().join(name));
+    let apply = |entry: &str, settings: &[Setting]| {
+        set_by_command(&paths[0], entry, settings);
+        set_by_menu(&paths[1], entry, settings);
+        let [by_command, by_menu] = paths.each_ref().map(|path| fs::read_to_string(path).unwrap());
+        assert_eq!(by_command, by_menu, "{entry} {settings:?}");
+        by_command
+    };
+    paths.iter().for_each(|path| fs::write(path, fleet.to_json()).unwrap());
+
+    let mut untested = Vec::new();
+    for entry in screen::all_entries(&fleet).iter().filter(|e| e.section != Section::Defaults) {
+        let rows = fleet.setting_rows(entry.section, fleet.find(entry).unwrap()[0]);
+        untested.extend(rows.into_iter().map(|row| (entry.section, row.key)));
+    }
+    for (entry, edits) in EDITS {
+        let section =
+            if *entry == "--fleet" { Section::Fleet } else { fleet.selector(entry).section };
+        for edit in edits.split(" | ") {
+            let parse = |text: &str| {
+                let words: Vec<_> =
+                    text.split(' ').map(|word| word.replace("Sun_", "Sun ")).collect();
+                Setting::parse_all(&words).unwrap()
+            };
+            let (settings, reset) = match edit.split_once('>') {
+                Some((settings, reset)) => (parse(settings), parse(reset)),
+                None => (parse(edit), vec![Setting::new(&parse(edit)[0].key, "")]),
+            };
+            assert_ne!(apply(entry, &settings), fleet.to_json(), "{entry} {edit}");
+            let entry = match settings.iter().find(|setting| setting.key == "name") {
+                Some(name) => Selector::new(section, &name.value).to_string(),
+                None => entry.to_string(),
+            };
+            assert_eq!(apply(&entry, &reset), fleet.to_json(), "{entry} {edit}");
+            for Setting { key, .. } in &settings {
+                untested.retain(|(other, name)| {
+                    *other != section || (key != name && !key.starts_with(&format!("{name}.")))
+                });
+            }
+        }
+    }
+    assert_eq!(untested, [], "add these keys to EDITS");
 }

@@ -28,6 +28,7 @@ mod catalogue;
 mod check_summary;
 mod credentials;
 mod diff;
+pub(crate) mod edit;
 mod groups;
 mod heartbeats;
 mod import;

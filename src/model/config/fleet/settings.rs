@@ -199,7 +199,8 @@ fn write_down_when(value: &DownWhen) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::schema::{settings, with_setting};
+    use crate::model::config::edit::{Setting, with_settings};
+    use crate::model::config::schema::settings;
 
     #[test]
     fn a_targets_own_settings_override_the_defaults() {
@@ -207,10 +208,11 @@ mod tests {
         let keys = settings(&Defaults::default()).into_iter().map(|[key, ..]| key);
         let mut whole = Defaults::default();
         for (key, value) in keys.zip(values) {
-            let one = with_setting(&Defaults::default(), &key, value).unwrap().settings;
+            let setting = [Setting::new(&key, value)];
+            let one = with_settings(&Defaults::default(), &setting).unwrap().settings;
             assert_ne!(one, Settings::default(), "{key}");
             assert_eq!(one.or(Settings::default()), one, "{key}");
-            whole = with_setting(&whole, &key, value).unwrap();
+            whole = with_settings(&whole, &setting).unwrap();
             assert_eq!(whole.settings.or(one), whole.settings);
         }
         assert_eq!(Settings::default().or(whole.settings), whole.settings);

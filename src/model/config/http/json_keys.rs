@@ -15,7 +15,9 @@ pub(super) fn json_keys(
     fields: &mut Vec<JsonField>,
     tests: &mut Vec<JsonTests>,
 ) {
+    keys.describe("expect a field with `json.PATH VALUE`");
     keys.key("json", fields, read_fields, |fields| write_fields(fields));
+    keys.describe("test a field with `json_tests.PATH TESTS`");
     keys.key("json_tests", tests, read_tested_fields, |fields| write_tested_fields(fields));
 }
 

@@ -52,13 +52,19 @@ pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let HttpOptions {
         method, headers, request_body, body_absent, json, json_tests, redirects, ..
     } = &mut preset.http;
+    keys.describe("the HTTP method; by default GET, or POST with `request_body`");
     keys.validated_string("method", method, "a method in quotes", check_method);
+    keys.describe("the path and query to request");
     keys.validated_string("path", &mut preset.path, "a path in quotes", check_path);
+    keys.describe("set one as `headers.NAME VALUE`");
     keys.headers("headers", headers);
+    keys.describe("the body to send");
     request_body_key(keys, request_body);
+    keys.describe("the accepted statuses, such as `200,3xx`");
     keys.key("status", &mut preset.status, read_statuses, |statuses| write_statuses(statuses));
     content_keys(keys, &mut preset.body, body_absent);
     json_keys(keys, json, json_tests);
+    keys.describe("the redirects to follow");
     redirects_key(keys, redirects);
 }
 
@@ -68,12 +74,14 @@ pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     // Redact an HTTP user name if there is no password, because the user name may then be an access
     // token.
     let hides_user = hides_secrets && preset.is_http() && preset.http.password.is_none();
+    keys.describe("the name to log in with");
     keys.key(
         "user",
         &mut preset.user,
         |cx| read_secret(cx, check_user),
         |user: &String| quote(if hides_user { HIDDEN } else { user }),
     );
+    keys.describe("the password of `user`");
     keys.key(
         "password",
         &mut preset.http.password,
@@ -368,7 +376,9 @@ fn content_keys(
     body: &mut Option<String>,
     body_absent: &mut Option<String>,
 ) {
+    keys.describe("text that the response must contain");
     keys.validated_string("body", body, "text in quotes", check_text);
+    keys.describe("text that the response must not contain");
     keys.validated_string("body_absent", body_absent, "text in quotes", check_text);
 }
 

@@ -5,16 +5,17 @@ use std::path::Path;
 use std::slice::from_ref;
 use std::sync::Arc;
 
-use super::{LISTED_NAMES_MAX, describe_removal, remove_targets, require_matching_patterns};
+use super::{LISTED_NAMES_MAX, describe_removal, write_removed};
 use crate::base::error::{Error, Result};
 use crate::base::text::format_list;
 use crate::manager::command::args;
 use crate::manager::command::control_client::{FORGET, HAS_DATA, LOAD, send_request_or_fail};
-use crate::manager::fleet_file::{self, absolute_path};
+use crate::manager::command::editor::FleetEditor;
 use crate::manager::runtime::Core;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::replay;
-use crate::model::config::{CatalogueTarget, Fleet, FleetTarget, KeyRule};
+use crate::model::config::edit::{Removed, Section};
+use crate::model::config::{CatalogueTarget, Fleet, FleetTarget};
 use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
@@ -26,7 +27,7 @@ const SEPARATOR: &str = "/";
 
 /// What was removed from the fleet file.
 struct Removal {
-    targets: Vec<FleetTarget>,
+    removed: Removed,
     /// The command-line arguments that select entries which were removed earlier. They match
     /// recorded data, but nothing in the fleet file.
     earlier: Vec<String>,
@@ -35,10 +36,11 @@ struct Removal {
     others: Vec<Name>,
 }
 
-/// Removes the selected targets from the fleet file at `path`, and hides their recorded data.
+/// Removes the selected entries from the fleet file, and hides their recorded data.
 ///
 /// Only the running manager can hide data, so nothing is changed unless it responds.
-pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, EarlyExit> {
+pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
+    let path = &editor.path;
     let data = args::data_dir(args)?;
     let selectors = args.positionals();
     let mut request = vec![HAS_DATA];
@@ -46,7 +48,7 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     let has_data = send_request_or_fail(&data, &[LOAD])
         .and_then(|_| send_request_or_fail(&data, &request))
         .map_err(|error| Error::new(format!("{error}\nnothing was removed")))?;
-    if args::running_fleet_path(args) != Some(absolute_path(path)) {
+    if editor.ask.is_none() {
         let path = path.display();
         return Err(format!(
             "the running manager doesn't use {path}: give its data directory with --data\nnothing was removed"
@@ -55,19 +57,29 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     }
 
     let has_data: Vec<&str> = has_data.lines().collect();
-    let removal =
-        fleet_file::change(path, KeyRule::Waived, |fleet| remove(fleet, selectors, &has_data))?;
-    let outcome = send_request_or_fail(&data, &[LOAD])
-        .and_then(|_| send_request_or_fail(&data, &removal.request(selectors, &has_data)))
-        .map_err(|error| {
+    let edited = editor.edit(|fleet| remove(fleet, selectors, &has_data))?;
+    let removal = &edited.output;
+    let outcome =
+        send_request_or_fail(&data, &removal.request(selectors, &has_data)).map_err(|error| {
             Error::new(format!(
                 "{error}\nthe targets were removed; to forget their data, run this command again"
             ))
         })?;
 
+    if args.flag("--json") {
+        let messages: Vec<String> = outcome.lines().map(|line| line.trim().to_string()).collect();
+        // The command fails unless it selects something, and that is now forgotten.
+        return Ok(editor.document(true, |o| {
+            write_removed(o, &removal.removed);
+            o.field("removed_with_groups", &removal.others)
+                .field("removed_earlier", &removal.earlier)
+                .field("hints", &messages);
+        }));
+    }
+
     let mut text = String::new();
-    if !removal.targets.is_empty() || removal.earlier.is_empty() {
-        text += &describe_removal(path, &removal.targets);
+    if !removal.removed.names().is_empty() || removal.earlier.is_empty() {
+        text += &describe_removal(path, &removal.removed);
     }
     if !removal.others.is_empty() {
         let names: Vec<&str> = removal.others.iter().map(Name::as_str).collect();
@@ -95,11 +107,11 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
             has_data.contains(&text.as_str())
                 && text.parse().is_ok_and(|pattern| !fleet.matches_any(&pattern))
         });
-    let targets = remove_targets(fleet, &current)?;
+    let removed = fleet.remove(&current)?;
     let patterns: Vec<Pattern> = current.iter().filter_map(|text| text.parse().ok()).collect();
     let others = fleet.remove_groups(&patterns);
-    require_matching_patterns(fleet)?;
-    Ok(Removal { targets, earlier, others })
+    fleet.require_matching_patterns()?;
+    Ok(Removal { removed, earlier, others })
 }
 
 impl Removal {
@@ -111,7 +123,7 @@ impl Removal {
         let groups: Vec<Pattern> = patterns.filter(Pattern::is_group).collect();
 
         let mut words = vec![FORGET];
-        for target in &self.targets {
+        for target in &self.removed.targets {
             // If the user selected a target only through its group, send the group but not the
             // target's name. The name would also hide the target's results from the time when it
             // belonged to other groups.
@@ -129,6 +141,8 @@ impl Removal {
         }
         words.push(SEPARATOR);
         words.extend(self.others.iter().map(Name::as_str));
+        let named = self.removed.others.iter().filter(|entry| entry.section != Section::Window);
+        words.extend(named.map(|entry| entry.name.as_str()));
         words
     }
 }
@@ -226,7 +240,7 @@ fn describe_outcome(data: &Path, hidden: &[&str], deleted: &[&str], kept: &[&str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::parse_fleet;
+    use crate::model::config::{KeyRule, parse_fleet};
 
     #[test]
     fn a_wildcard_also_forgets_the_targets_that_were_removed_earlier() {

@@ -1,0 +1,130 @@
+//! `tcpmon-manager maintenance`: adds, removes and lists maintenance windows.
+
+use crate::base::error::{Error, Result};
+use crate::base::json::{self, Object};
+use crate::base::units::pluralize;
+use crate::manager::command::args::{CONFIG_IN_USE, DATA};
+use crate::manager::command::editor::{FleetEditor, JSON, escaped_lines};
+use crate::manager::fleet_file;
+use crate::model::config::Fleet;
+use crate::model::config::edit::{Section, Setting};
+use crate::model::maintenance::Pattern;
+use crate::sys::cli::{self, Args, EarlyExit, Program};
+
+/// Maximum number of words in one command.
+const WORDS_MAX: usize = 32;
+
+pub(super) const PROGRAM: Program = Program {
+    name: "tcpmon-manager maintenance",
+    about: "Plans times in which alerts for some targets are muted.",
+    usage: &[
+        "tcpmon-manager maintenance PATTERN WHEN [KEY=VALUE...] [--json] [--config FILE] [--data DIR]",
+        "tcpmon-manager maintenance PATTERN none",
+        "tcpmon-manager maintenance [PATTERN]",
+    ],
+    opts: &[JSON, CONFIG_IN_USE, DATA],
+    more: "\
+A PATTERN is a target's name (* matches any characters), or group:NAME. Times
+are in the zone of the targets' group, or else of the fleet. Each command adds
+a window, and none removes them. Without WHEN, the command lists the windows.
+The keys are title (for reports), comment, zone, and exclude=true, which leaves
+the time out of reports.
+  maintenance laptop daily 22:00-07:00
+  maintenance 'db*' Sun 02:00-04:00 exclude=true title='Weekly backup'
+  maintenance group:bakery 2026-12-01T22:00 2026-12-01T23:30",
+    free_max: WORDS_MAX,
+};
+
+/// A window's number and its settings, for display.
+struct ShownWindow {
+    number: usize,
+    settings: Vec<Setting>,
+}
+
+/// The windows to show after a command, and the number of windows that it has ended.
+struct Outcome {
+    windows: Vec<ShownWindow>,
+    removed: usize,
+}
+
+pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
+    let (pattern, words) = match args.positionals().split_first() {
+        Some((text, words)) => {
+            let invalid = |expected: String| cli::invalid_value_error("PATTERN", &expected, text);
+            (text.parse().map_err(invalid)?, words)
+        }
+        None => (Pattern::any(), &[][..]),
+    };
+    if words.is_empty() {
+        return Ok(list(&fleet_file::read(&editor.path)?, &pattern, args.flag("--json"))?);
+    }
+
+    let (when, settings) = words.split_at(words.iter().take_while(|w| !w.contains('=')).count());
+    let mut when: Vec<&str> = when.iter().flat_map(|word| word.split_whitespace()).collect();
+    let mut settings = Setting::parse_all(settings)?;
+    if when.last() == Some(&"exclude") {
+        when.pop();
+        settings.push(Setting::new("exclude", "true"));
+    }
+    let is_removal = when == ["none"] && settings.is_empty();
+    let edited = editor.edit(|fleet| {
+        if is_removal {
+            let removed = fleet.remove_windows(&pattern)?;
+            return Ok(Outcome { windows: show(fleet, fleet.windows_of(&pattern)?), removed });
+        }
+        let index = fleet.add_window(&pattern, &when, &settings)?;
+        Ok(Outcome { windows: show(fleet, vec![index]), removed: 0 })
+    })?;
+
+    let Outcome { windows, removed } = &edited.output;
+    if args.flag("--json") {
+        return Ok(editor.document(edited.is_changed, |o| {
+            o.u64("removed", *removed as u64).objects("windows", windows, write_window);
+        }));
+    }
+    let mut text = String::new();
+    if is_removal {
+        text += &format!("{pattern}: removed from {}\n", pluralize(*removed, "window"));
+        if !windows.is_empty() {
+            text += "these windows still apply, through other patterns:\n";
+        }
+    }
+    Ok(text + &describe(windows) + &editor.describe_saving(edited.is_changed))
+}
+
+fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {
+    let windows = show(fleet, fleet.windows_of(pattern).map_err(Error::new)?);
+    Ok(if is_json {
+        json::document(|o| {
+            _ = o.field("changed", &false).objects("windows", &windows, write_window)
+        })
+    } else if windows.is_empty() {
+        "No maintenance is planned.\n".to_string()
+    } else {
+        describe(&windows)
+    })
+}
+
+fn show(fleet: &Fleet, indices: Vec<usize>) -> Vec<ShownWindow> {
+    let mut windows = Vec::new();
+    for index in indices {
+        let settings = fleet.written_settings(Section::Window, index);
+        windows.push(ShownWindow { number: index + 1, settings });
+    }
+    windows
+}
+
+fn describe(windows: &[ShownWindow]) -> String {
+    escaped_lines(windows.iter().map(|ShownWindow { number, settings }| {
+        let settings = settings.iter().map(|Setting { key, value }| format!("{key} = {value}"));
+        format!("window:{number}: {}", settings.collect::<Vec<_>>().join("; "))
+    }))
+}
+
+fn write_window(o: &mut Object<'_>, window: &ShownWindow) {
+    o.str("entry", &format!("window:{}", window.number)).object("settings", |o| {
+        for Setting { key, value } in &window.settings {
+            o.str(key, value);
+        }
+    });
+}

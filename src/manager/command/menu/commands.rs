@@ -1,0 +1,230 @@
+//! Runs the manager's commands at the menu's prompts.
+
+use std::ffi::OsString;
+use std::io;
+use std::process::{Command, Stdio};
+
+use super::{Console, Menu};
+use crate::base::error::{Context, Error, Result};
+use crate::base::text::format_list;
+use crate::manager::command::editor::{Caller, EditCommand, FleetEditor};
+use crate::manager::command::{COMMANDS, add, live, maintenance, remove, set, zone};
+use crate::manager::fleet_file;
+use crate::model::config::{Contact, Fleet, KeyRule};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::files::Owner;
+
+/// The commands that edit the fleet file. They use the menu's own file and manager.
+const EDIT_COMMANDS: [(&Program, EditCommand); 6] = [
+    (&add::ADD, add::run),
+    (&set::SET, set::set),
+    (&remove::REMOVE, remove::run),
+    (&set::PAUSE, set::pause),
+    (&set::RESUME, set::resume),
+    (&maintenance::PROGRAM, maintenance::command),
+];
+
+/// Returns the definition of the command called `name`.
+pub(super) fn find_program(name: &str) -> Option<&'static Program> {
+    let mut programs = COMMANDS[1..].iter().map(|(program, _)| *program);
+    programs.find(|program| program.command() == name)
+}
+
+pub(super) fn is_edit_command(name: &str) -> bool {
+    find_edit_command(name).is_some()
+}
+
+fn find_edit_command(name: &str) -> Option<EditCommand> {
+    let entry = EDIT_COMMANDS.into_iter().find(|(program, _)| program.command() == name);
+    entry.map(|(_, command)| command)
+}
+
+impl Menu<'_> {
+    /// Returns the editor of the menu's fleet file.
+    pub(super) fn editor(&self) -> FleetEditor<'_> {
+        FleetEditor {
+            path: self.fleet_path(),
+            data: Some(self.data.clone()),
+            key_rule: self.key_rule,
+            ask: Some(Box::new(self.ask)),
+            caller: Caller::Menu { core: self.core, zone: self.zone.clone() },
+        }
+    }
+
+    /// Runs a command line, whose first word is the name of a command, and prints the outcome.
+    pub(super) fn run_command(
+        &self,
+        console: &mut Console<'_>,
+        words: &[String],
+    ) -> io::Result<()> {
+        let outcome = match self.parse_command(words) {
+            Ok(args) => match self.confirmation(&args) {
+                Ok(Some(question)) if !console.confirm(&question)? => return Ok(()),
+                Ok(_) => self.dispatch(console, &args),
+                Err(error) => Err(error.into()),
+            },
+            Err(exit) => Err(exit),
+        };
+        match outcome {
+            Ok(text) | Err(EarlyExit::Printed(text, _)) => console.print_lines(text.lines()),
+            Err(EarlyExit::Failed(error)) => console.print_error(&error),
+            Err(EarlyExit::Usage(message)) => {
+                console.print_error(&Error::new(format!("{message}\nsee {} --help", words[0])))
+            }
+        }
+    }
+
+    /// Parses a command line, and adds the options that point the command at this manager.
+    fn parse_command(&self, words: &[String]) -> Result<Args, EarlyExit> {
+        let program = find_program(&words[0]).ok_or_else(|| Error::new("expected a command"))?;
+        let mut words: Vec<OsString> = words[1..].iter().map(OsString::from).collect();
+        zone::expand_local_zone(&mut words);
+        let typed = cli::parse(program, words.clone())?;
+
+        let accepts =
+            |option| program.options().any(|opt| opt.name == option) && !typed.flag(option);
+        if accepts("--data") {
+            words.splice(0..0, ["--data".into(), self.data.clone().into()]);
+        }
+        if accepts("--insecure") && self.key_rule == KeyRule::Waived {
+            words.insert(0, "--insecure".into());
+        }
+        if program.command() == "validate" && typed.positionals().is_empty() {
+            words.push(self.fleet_path().into());
+        }
+        cli::parse(program, words)
+    }
+
+    /// Returns the question to ask before a command that removes something. Fails if the removal
+    /// would fail, so that nobody confirms it in vain.
+    fn confirmation(&self, args: &Args) -> Result<Option<String>> {
+        let words = args.positionals();
+        if !self.confirms || words.is_empty() {
+            return Ok(None);
+        }
+        let list = |names: &[String]| format_list(names, remove::LISTED_NAMES_MAX);
+        Ok(match args.program.command() {
+            "remove" if args.flag("--with-data") => {
+                Some(format!("Remove {}, and delete the history for good?", list(words)))
+            }
+            "remove" if args.flag("--config") => Some(format!("Remove {}?", list(words))),
+            "remove" => {
+                let mut fleet = fleet_file::read(&self.fleet_path())?;
+                let count_invited = |fleet: &Fleet| {
+                    fleet.agents.iter().filter(|agent| agent.contact == Contact::DialsIn).count()
+                };
+                let invited = count_invited(&fleet);
+                let removed = remove::remove_entries(&mut fleet, words)?;
+                let warning = if count_invited(&fleet) < invited {
+                    "A removed agent is locked out until you invite it again. "
+                } else {
+                    ""
+                };
+                Some(format!("{warning}Remove {}?", list(&removed.names())))
+            }
+            "revoke" => Some(format!("Remove {}, and revoke its key?", list(words))),
+            "maintenance" if words[1..] == ["none"] => {
+                Some(format!("Remove the maintenance windows of {}?", words[0]))
+            }
+            _ => None,
+        })
+    }
+
+    fn dispatch(&self, console: &mut Console<'_>, args: &Args) -> Result<String, EarlyExit> {
+        let name = args.program.command();
+        let refuse = |message: &str| Err(EarlyExit::Failed(Error::new(message)));
+        match (name, args.positionals()) {
+            ("serve", _) => return refuse("a manager is already running"),
+            ("add", [word]) if word == "-" => return refuse("import a list from a shell"),
+            ("watch", [_, ..]) => return refuse("to watch new targets, add them first"),
+            ("watch", []) => {
+                live::run(self.ask, console.lines, zone::requested_zone(args)?.as_ref());
+                return Ok(String::new());
+            }
+            _ => {}
+        }
+
+        let is_own_fleet = !args.flag("--config") && args.get("--data") == self.data.to_str();
+        if let Some(command) = find_edit_command(name) {
+            if is_own_fleet {
+                return command(args, &self.editor());
+            }
+        } else if args.get("--data").is_some_and(|data| Owner::controlling(data.as_ref()).is_some())
+        {
+            return Ok(run_in_child(args)?);
+        }
+        let entry = COMMANDS.iter().find(|(program, _)| program.command() == name);
+        entry.map_or_else(|| refuse("expected a command"), |(_, command)| command(args))
+    }
+}
+
+/// Runs a command in a new process, and returns its output. Some commands become the owner of the
+/// data directory by replacing their process, which would end the menu.
+fn run_in_child(args: &Args) -> Result<String> {
+    let program = std::env::current_exe().context(|| "locate this program".to_string())?;
+    let mut command = Command::new(program);
+    command.arg(args.program.command()).args(&args.words).stdin(Stdio::null());
+    let output = command.output().context(|| format!("run {}", args.program.name))?;
+    Ok(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+/// Splits a line into words as a shell would, but without expanding anything. A backslash is an
+/// ordinary character, as in Windows paths, unless it precedes a quote or a space that it protects.
+pub(super) fn split_words(line: &str) -> Result<Vec<String>> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut quote = None;
+    let mut chars = line.chars().peekable();
+    while let Some(char) = chars.next() {
+        let escapable: &[char] = match quote {
+            None => &['\'', '"', ' ', '$', '*'],
+            Some('"') => &['"', '$'],
+            Some(_) => &[],
+        };
+        let escaped =
+            if char == '\\' { chars.next_if(|next| escapable.contains(next)) } else { None };
+        match (escaped, quote, char) {
+            (Some(escaped), ..) => word.get_or_insert_default().push(escaped),
+            (None, None, '\'' | '"') => {
+                quote = Some(char);
+                word.get_or_insert_default();
+            }
+            (None, Some(open), _) if char == open => quote = None,
+            (None, None, _) if char.is_whitespace() => words.extend(word.take()),
+            _ => word.get_or_insert_default().push(char),
+        }
+    }
+    if let Some(open) = quote {
+        return Err(Error::new(format!("a closing {open} is missing")));
+    }
+    words.extend(word);
+    Ok(words)
+}
+
+/// Returns the line without a leading program name, so that examples can be pasted as they are.
+/// `help COMMAND` becomes `COMMAND --help`.
+pub(super) fn normalize(line: &str) -> String {
+    let line = line.strip_prefix("tcpmon-manager ").unwrap_or(line).trim_start();
+    match line.strip_prefix("help ").map(str::trim) {
+        Some(name) if find_program(name).is_some() => format!("{name} --help"),
+        _ => line.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_split_as_in_a_shell() {
+        for (line, expected) in [
+            ("set  a body='Family Wiki' slow=", &["set", "a", "body=Family Wiki", "slow="][..]),
+            (r#"title="Anna's \"PC\"" ''"#, &[r#"title=Anna's "PC""#, ""]),
+            (r"run=C:\tools\a.exe a\ b cam\*", &[r"run=C:\tools\a.exe", "a b", "cam*"]),
+            (r#"h='Bearer ${T}' "\${T}" '\"'"#, &["h=Bearer ${T}", "${T}", r#"\""#]),
+        ] {
+            assert_eq!(split_words(line).unwrap(), expected, "{line}");
+        }
+        assert_eq!(split_words("title=Anna's").unwrap_err().to_string(), "a closing ' is missing");
+    }
+}

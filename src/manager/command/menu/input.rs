@@ -1,0 +1,323 @@
+//! Translates a line that was typed under "view and modify" into a request.
+//!
+//! A line is a command, as on the command line, or one of the menu's short forms. Each short form
+//! stands for a command, and has no rules of its own.
+
+use super::commands::{find_program, split_words};
+use super::mail::NewMailReceiver;
+use super::screen::{all_entries, listed_name};
+use crate::base::error::{Error, Result};
+use crate::base::json;
+use crate::base::text::redact::redact_input;
+use crate::model::Name;
+use crate::model::config::Fleet;
+use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
+
+pub(super) const HELP: &[&str] = &[
+    "  NUMBER or NAME         show and change its settings",
+    "  NAME SETTING VALUE     change one setting, such as: web interval 30s",
+    "  NAME=HOST:PORT         add a target; without :PORT, the host is pinged",
+    "  remove NAME            remove a target, an agent, an alert or a window",
+    "  invite NAME            let an agent join",
+    "  agent NAME HOST:PORT   add an agent that the manager connects to",
+    "  alert NAME URL FORM    such as: alert phone https://ntfy.sh/my-topic ntfy",
+    "  alert NAME URL TO      e-mail: alert ops smtps://USER@HOST ops@example.org",
+    "  test NAME              send a test message to an alert's receiver",
+    "  maintenance NAME WHEN  add a window, such as: maintenance db Sun 02:00-04:00",
+    "  rehearse               compare a week's alerts under the old and new rules",
+    "  COMMAND ...            such as set, pause, silence or status; see set --help",
+];
+
+/// What a line of input asks for.
+pub(super) enum Request {
+    /// Run this command line.
+    Command(Vec<String>),
+    Set(Selector, Vec<Setting>),
+    /// Ask for the new value of this setting.
+    AskValue(Selector, SettingRow),
+    Open(Selector),
+    AddMailReceiver(Box<NewMailReceiver>),
+    TestAlert(String),
+    Rehearse,
+    NextPage,
+    PreviousPage,
+}
+
+/// What the user is looking at.
+pub(super) struct View<'a> {
+    pub fleet: &'a Fleet,
+    /// The entries as they were last listed. Numbers refer to this list, even if another process
+    /// has changed the file since then.
+    pub listed: &'a [Selector],
+    /// The entry whose settings are shown, or `None` while the list is shown.
+    pub selected: Option<&'a Selector>,
+}
+
+impl View<'_> {
+    pub(super) fn parse(&self, line: &str) -> Result<Request> {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let first = words.first().copied().unwrap_or_default();
+        if let Some(entry) = self.selected {
+            // `status` is both a key and a command, and only the command is followed by a name.
+            let is_command = find_program(first).is_some()
+                && words.get(1).is_some_and(|word| word.starts_with("--") || self.is_entry(word));
+            if is_number(first) || (self.is_key(entry, first) && !is_command) {
+                return self.parse_setting(entry, line);
+            }
+        }
+
+        // An entry takes precedence over a command with the same name, unless arguments follow.
+        let entry = self.find(first);
+        match (&words[1.min(words.len())..], &entry) {
+            ([], Ok(entry)) => return Ok(Request::Open(entry.clone())),
+            ([key, ..], Ok(entry)) if self.is_key(entry, key) => {
+                return self.parse_setting(entry, after_first_word(line));
+            }
+            _ => {}
+        }
+        if let Some(request) = self.parse_short_form(line, &words)? {
+            return Ok(request);
+        }
+        if find_program(first).is_some() {
+            return Ok(Request::Command(self.resolve_entries(split_words(line)?)?));
+        }
+
+        match words[..] {
+            [name] if !name.contains([':', ';', ',', '=']) => entry.map(Request::Open),
+            [key, value] if self.is_key(&Selector::new(Section::Defaults, "defaults"), key) => {
+                Err(format!("the name is missing: type NAME {key} {value}").into())
+            }
+            [_, key, ref value @ ..]
+                if !line.contains('|')
+                    && !key.contains(['.', ':', '='])
+                    && (!value.is_empty() || entry.is_ok()) =>
+            {
+                self.parse_setting(&entry?, after_first_word(line))
+            }
+            _ if has_settings(&words) => self.parse_setting(&entry?, after_first_word(line)),
+            _ => {
+                require_target(line)?;
+                Ok(Request::Command(["add", "--", line].map(str::to_string).into()))
+            }
+        }
+    }
+
+    fn parse_short_form(&self, line: &str, words: &[&str]) -> Result<Option<Request>> {
+        if let Some(receiver) = NewMailReceiver::parse(line) {
+            self.require_unused(Section::Alert, words[1])?;
+            return Ok(Some(Request::AddMailReceiver(Box::new(receiver?))));
+        }
+        Ok(Some(match *words {
+            ["n" | "more"] => Request::NextPage,
+            ["p"] => Request::PreviousPage,
+            ["rehearse"] => Request::Rehearse,
+            ["agent", name, address] => {
+                let agent = self.require_unused(Section::Agent, name)?;
+                Request::Set(agent, vec![Setting::new("address", address)])
+            }
+            ["alert", name, url, ref form @ ..] if url.contains("://") || url.starts_with("${") => {
+                let settings =
+                    vec![Setting::new("webhook", url), Setting::new("body", &form.join(" "))];
+                Request::Set(self.require_unused(Section::Alert, name)?, settings)
+            }
+            ["test", name] | ["alert", "test", name]
+                if self.find_in(name, Section::Alert).is_ok() =>
+            {
+                Request::TestAlert(self.find_in(name, Section::Alert)?.name)
+            }
+            ["alert", "test" | "--help", ..] => return Ok(None),
+            ["test", address] if address.contains([':', '.']) => return Ok(None),
+            [verb @ ("agent" | "alert" | "test"), ..] => {
+                let mut lines = HELP.iter().map(|line| line.trim_start());
+                return Err(Error::new(lines.find(|line| line.starts_with(verb)).unwrap_or(verb)));
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    /// Parses `KEY VALUE`, `NUMBER VALUE`, a key or number alone, or `KEY=VALUE...`.
+    fn parse_setting(&self, entry: &Selector, text: &str) -> Result<Request> {
+        let first = text.split_whitespace().next().unwrap_or_default();
+        if first.contains('=') {
+            return Ok(Request::Set(entry.clone(), Setting::parse_all(&split_words(text)?)?));
+        }
+        let mut rows = (1..).zip(self.rows(entry)?);
+        let row =
+            rows.find(|(number, row): &(usize, _)| row.key == first || number.to_string() == first);
+        let value = after_first_word(text);
+        let key = match row {
+            Some((_, row)) if value.is_empty() => return Ok(Request::AskValue(entry.clone(), row)),
+            Some((_, row)) => row.key,
+            None if is_number(first) => {
+                return Err(format!("no setting has the number {first}").into());
+            }
+            None if value.is_empty() && self.is_key(entry, first) => {
+                return Err(format!("the value is missing: type {first} VALUE").into());
+            }
+            None => first.to_string(),
+        };
+        Ok(Request::Set(entry.clone(), vec![typed_setting(&key, value)]))
+    }
+
+    /// Replaces the numbers and listed names in a command line with what the command expects.
+    fn resolve_entries(&self, mut words: Vec<String>) -> Result<Vec<String>> {
+        let command = words[0].clone();
+        let count = match &*command {
+            "remove" | "pause" | "resume" => words.len(),
+            "set" | "maintenance" | "status" | "invite" | "revoke" => 1,
+            _ => 0,
+        };
+        let mut resolved = Vec::new();
+        for (position, word) in words.drain(..).enumerate() {
+            let is_reference = is_number(&word) || (command == "remove" && self.is_entry(&word));
+            if !(1..=count).contains(&position) || !is_reference {
+                resolved.push(word);
+                continue;
+            }
+            let entry = self.find(&word)?;
+            let text = match (&*command, entry.section) {
+                ("invite" | "revoke", Section::Agent) => entry.name,
+                ("set", Section::Fleet) => "--fleet".to_string(),
+                ("remove", Section::Group) if word != entry.to_string() => {
+                    return Err(
+                        format!("to remove the targets of a group, type remove {entry}").into()
+                    );
+                }
+                ("invite" | "revoke", _) | (_, Section::Defaults | Section::Fleet) => {
+                    return Err(format!("{command} doesn't apply to {entry}").into());
+                }
+                // A name that starts with a dash would be taken for an option.
+                _ if entry.name.starts_with('-') && !resolved.iter().any(|word| word == "--") => {
+                    resolved.push("--".to_string());
+                    entry.to_string()
+                }
+                _ => entry.to_string(),
+            };
+            resolved.push(text);
+        }
+        Ok(resolved)
+    }
+
+    fn rows(&self, entry: &Selector) -> Result<Vec<SettingRow>> {
+        Ok(self.fleet.setting_rows(entry.section, self.position(entry)?))
+    }
+
+    /// Returns the position of an entry in its section.
+    pub(super) fn position(&self, entry: &Selector) -> Result<usize> {
+        let position = self.fleet.names(entry.section).iter().position(|name| *name == entry.name);
+        position.ok_or_else(|| format!("{} is no longer in the file", listed_name(entry)).into())
+    }
+
+    /// Returns whether `word` starts with a key of `entry`, as `slow`, `slow=1s` and `json.ok` do.
+    fn is_key(&self, entry: &Selector, word: &str) -> bool {
+        let key = word.split('=').next().unwrap_or_default();
+        let map =
+            key.split('.').next().filter(|map| matches!(*map, "headers" | "json" | "json_tests"));
+        let rows = self.rows(entry).unwrap_or_default();
+        rows.iter().any(|row| row.key == map.unwrap_or(key))
+    }
+
+    fn is_entry(&self, word: &str) -> bool {
+        !is_number(word) && self.find(word).is_ok()
+    }
+
+    fn require_unused(&self, section: Section, name: &str) -> Result<Selector> {
+        let entry = Selector::new(section, name.parse::<Name>()?.as_str());
+        if self.position(&entry).is_ok() {
+            return Err(format!(
+                "{entry} already exists; to change it, type set {entry} KEY=VALUE"
+            )
+            .into());
+        }
+        Ok(entry)
+    }
+
+    fn find(&self, word: &str) -> Result<Selector> {
+        self.find_where(word, |_| true)
+    }
+
+    fn find_in(&self, word: &str, section: Section) -> Result<Selector> {
+        self.find_where(word, |entry| entry.section == section)
+    }
+
+    /// Finds an entry by its name or, while the list is shown, by its number.
+    fn find_where(&self, word: &str, is_wanted: impl Fn(&Selector) -> bool) -> Result<Selector> {
+        let by_number = match word.parse::<usize>() {
+            Ok(number @ 1..) if self.selected.is_none() => {
+                self.listed.get(number - 1).filter(|entry| is_wanted(entry))
+            }
+            _ => None,
+        };
+        let mut entries = all_entries(self.fleet).into_iter().filter(&is_wanted);
+        let by_name = entries.find(|entry| listed_name(entry) == word || entry.to_string() == word);
+        match (by_number, by_name) {
+            (Some(numbered), Some(named)) if *numbered != named => {
+                Err(format!("{word} is both a name and the number of {numbered}").into())
+            }
+            (Some(entry), _) => self.position(entry).map(|_| entry.clone()),
+            (None, Some(entry)) => Ok(entry),
+            (None, None) if is_number(word) => Err(format!("nothing has the number {word}").into()),
+            (None, None) if word.contains('.') => Err(format!(
+                "no target is named {}; to add one, type NAME=HOST",
+                redact_input(word)
+            )
+            .into()),
+            (None, None) => Err(self.fleet.no_match_message(word).into()),
+        }
+    }
+}
+
+/// Converts a value that was typed after a key and a space. It needs no quotes, and `-` stands for
+/// the default.
+pub(super) fn typed_setting(key: &str, text: &str) -> Setting {
+    let parsed = json::parse(text.as_bytes()).ok();
+    let unquoted = parsed.and_then(|value| value.str()).filter(|_| !key.starts_with("json"));
+    let unquoted = unquoted.as_deref().or_else(|| text.strip_prefix('\'')?.strip_suffix('\''));
+    match unquoted.unwrap_or(text) {
+        "-" => Setting::new(key, ""),
+        // A command line is typed with spaces between its arguments.
+        _ if key == "run" && parsed.is_none() && !text.contains(',') => {
+            Setting::new(key, &text.split_whitespace().collect::<Vec<_>>().join(","))
+        }
+        value => Setting::new(key, value),
+    }
+}
+
+/// Fails if `line` is unlikely to be meant as a new target, because it begins with a number from a
+/// menu or contains settings.
+pub(super) fn require_target(line: &str) -> Result<()> {
+    let first = line.split(|c: char| c.is_whitespace() || "=,;|".contains(c)).next();
+    let first = first.unwrap_or_default().trim_end_matches(['.', ')', ':']);
+    if is_number(first) {
+        return Err(format!(
+            "a line that begins with a number adds no target; for a target with that name, type add {first}=HOST:PORT"
+        )
+        .into());
+    }
+    if first != "add" && has_settings(&line.split_whitespace().collect::<Vec<_>>()) {
+        return Err(Error::new(
+            "expected NAME=HOST:PORT; settings and commands come after this step",
+        ));
+    }
+    Ok(())
+}
+
+fn after_first_word(line: &str) -> &str {
+    line.trim().split_once(char::is_whitespace).map_or("", |(_, rest)| rest.trim_start())
+}
+
+fn is_number(word: &str) -> bool {
+    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Returns whether a line is a name followed by `KEY=VALUE`, as opposed to a new target whose name
+/// has several words. A misspelled name or command must not create a target.
+fn has_settings(words: &[&str]) -> bool {
+    let Some((first, rest)) = words.split_first() else { return false };
+    let mut pairs = rest.iter().filter_map(|word| word.split_once('='));
+    let is_setting = |(key, value): (&str, &str)| {
+        let is_key = !key.is_empty() && !key.contains([':', '/']);
+        is_key && (is_target_key(key) || !value.contains(':') || is_number(first))
+    };
+    !first.contains([':', '=']) && pairs.any(is_setting)
+}

@@ -1,0 +1,153 @@
+//! Renders the list of entries and the settings of one entry, for a terminal of 80 by 24.
+
+use crate::base::text::{self, table::table};
+use crate::model::config::Fleet;
+use crate::model::config::edit::{Section, Selector, SettingRow};
+
+/// The number of rows per page. It leaves room for the outcome of the previous input.
+pub(super) const PAGE_ROWS: usize = 15;
+const COLUMNS: usize = 80;
+/// The space between two columns of a table.
+const GAP: usize = 2;
+const LIST_CELL_COLUMNS: usize = 23;
+const KEY_COLUMNS_MAX: usize = 22;
+const VALUE_COLUMNS_MAX: usize = 34;
+
+/// Returns the keys that people use most. They are shown even if they aren't set.
+fn common_keys(section: Section) -> &'static [&'static str] {
+    match section {
+        Section::Target => {
+            &["interval", "slow", "grace", "depends_on", "group", "title", "paused", "path", "body"]
+        }
+        Section::Alert => &["on", "targets", "repeat", "quiet"],
+        Section::Fleet => &["zone", "page.title", "page.note", "page.hide", "defaults.interval"],
+        _ => &[],
+    }
+}
+
+/// Returns every entry of the fleet, in the order of the list.
+pub(super) fn all_entries(fleet: &Fleet) -> Vec<Selector> {
+    let mut entries = Vec::new();
+    for section in Section::ALL {
+        entries.extend(fleet.names(section).iter().map(|name| Selector::new(section, name)));
+    }
+    entries
+}
+
+/// Returns the name under which an entry is listed.
+pub(super) fn listed_name(entry: &Selector) -> String {
+    match entry.section {
+        Section::Window => format!("window-{}", entry.name),
+        _ => entry.name.clone(),
+    }
+}
+
+/// Renders one page of `entries`, which are [`all_entries`] of `fleet`.
+pub(super) fn list_page(fleet: &Fleet, entries: &[Selector], page: usize) -> String {
+    let mut rows = Vec::new();
+    for (position, entry) in entries.iter().enumerate().skip(page * PAGE_ROWS).take(PAGE_ROWS) {
+        let first = entries.iter().position(|other| other.section == entry.section);
+        let index = position - first.unwrap_or_default();
+        rows.push(list_row(fleet, position + 1, entry, index));
+    }
+    let pages = entries.len().div_ceil(PAGE_ROWS);
+    let mut text = table(["#", "", "NAME", "ADDRESS", "INTERVAL"], &rows);
+    if pages > 1 {
+        text += &format!("Page {} of {pages}: n, p. ", page + 1);
+    }
+    text + "Type ? for help. Enter goes back.\n"
+}
+
+/// Returns the cells of the entry at `index` of its section.
+fn list_row(fleet: &Fleet, number: usize, entry: &Selector, index: usize) -> [String; 5] {
+    let rows = fleet.setting_rows(entry.section, index);
+    let first_set = |keys: &[&str]| {
+        let mut found =
+            keys.iter().filter_map(|key| rows.iter().find(|r| r.is_set && r.key == *key));
+        found.next().map_or(String::new(), |row| row.value.clone())
+    };
+    let address = match entry.section {
+        Section::Target => fleet.targets[index].full_address().to_string(),
+        Section::Window => first_set(&["weekly", "from"]),
+        _ => first_set(&["address", "webhook", "webhook_file", "to", "run", "influx"]),
+    };
+    let interval = if first_set(&["paused"]).is_empty() {
+        rows.iter().find(|row| row.key == "interval").map_or("", |row| &row.value)
+    } else {
+        "paused"
+    };
+    let kind = match entry.section {
+        Section::Defaults | Section::Fleet => "all",
+        section => section.label(),
+    };
+    [&number.to_string(), kind, &listed_name(entry), &address, interval]
+        .map(|cell| shorten(cell, LIST_CELL_COLUMNS))
+}
+
+/// Splits the positions of `rows` into pages. The keys that are set or common come first.
+pub(super) fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<usize>> {
+    let (first, rest): (Vec<usize>, Vec<usize>) = (0..rows.len()).partition(|index| {
+        let SettingRow { key, is_set, .. } = &rows[*index];
+        rows.len() <= PAGE_ROWS || *is_set || common_keys(section).contains(&key.as_str())
+    });
+    first.chunks(PAGE_ROWS).chain(rest.chunks(PAGE_ROWS)).map(<[usize]>::to_vec).collect()
+}
+
+/// Renders one page of an entry's settings. A row has the same number on whichever page it is.
+pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) -> String {
+    let pages = settings_pages(entry.section, rows);
+    let page = page % pages.len();
+    let mut cells = Vec::new();
+    for &index in &pages[page] {
+        let row = &rows[index];
+        let key = shorten(&row.key, KEY_COLUMNS_MAX);
+        let value = shorten(&row.value, VALUE_COLUMNS_MAX);
+        cells.push([(index + 1).to_string(), key, value, summary(&row.description)]);
+    }
+
+    let titles = ["#", "SETTING", "VALUE", "MEANING"];
+    let mut left = COLUMNS;
+    for (column, title) in titles.iter().enumerate().take(3) {
+        let widths = cells.iter().map(|row| display_width(&row[column]));
+        left -= widths.fold(title.len(), usize::max) + GAP;
+    }
+    for [_, _, value, meaning] in &mut cells {
+        // The table pads by characters, so a wide character takes a column from the meaning.
+        let excess = display_width(value) - text::width(value);
+        *meaning = shorten(meaning, left.saturating_sub(excess));
+    }
+
+    let mut text = format!("Settings of {}", shorten(&entry.to_string(), VALUE_COLUMNS_MAX));
+    if pages.len() > 1 {
+        text += &format!(", page {} of {} (type more)", page + 1, pages.len());
+    }
+    format!(
+        "{text}\n{}Type a number or setting and its value, or - for the default. Enter goes back.\n",
+        table(titles, &cells)
+    )
+}
+
+/// Returns the first clause of a key's description. The manual has the full text.
+fn summary(description: &str) -> String {
+    let ends = [": ", "; ", ". "].into_iter().filter_map(|separator| description.find(separator));
+    description[..ends.min().unwrap_or(description.len())].replace('`', "")
+}
+
+/// Escapes `text`, and cuts it off with an ellipsis if it takes more than `columns` columns.
+fn shorten(text: &str, columns: usize) -> String {
+    let mut text = text::escape(text).into_owned();
+    if display_width(&text) <= columns {
+        return text;
+    }
+    text = text.chars().take(columns).collect();
+    while !text.is_empty() && display_width(&text) >= columns {
+        text.pop();
+    }
+    if columns == 0 { text } else { text + "…" }
+}
+
+/// Returns an upper bound of the columns that `text` takes. East Asian scripts and emoji take two
+/// columns per character.
+fn display_width(text: &str) -> usize {
+    text.chars().map(|char| if char < '\u{2e80}' { 1 } else { 2 }).sum()
+}

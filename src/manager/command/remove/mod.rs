@@ -1,0 +1,82 @@
+//! `tcpmon-manager remove`: removes entries from the fleet file.
+
+pub(super) mod forget;
+
+use std::path::Path;
+
+use crate::base::error::Result;
+use crate::base::json::Object;
+use crate::base::text::format_list;
+use crate::base::units::pluralize;
+use crate::manager::command::args::{CONFIG_IN_USE, DATA};
+use crate::manager::command::editor::{FleetEditor, JSON};
+use crate::model::config::edit::Removed;
+use crate::model::config::{Fleet, TARGETS_MAX};
+use crate::sys::cli::{Args, EarlyExit, Program};
+
+/// Maximum number of names that a message lists.
+pub(super) const LISTED_NAMES_MAX: usize = 8;
+
+pub const REMOVE: Program = Program {
+    name: "tcpmon-manager remove",
+    about: "Removes targets and other entries from the fleet file.",
+    usage: &[
+        "tcpmon-manager remove PATTERN... [--with-data] [--json] [--config FILE] [--data DIR]",
+    ],
+    opts: &[
+        "--with-data  also delete the targets' history; with group:NAME, also remove the group's \
+         agents, alerts and exports",
+        JSON,
+        CONFIG_IN_USE,
+        DATA,
+    ],
+    more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
+           group:NAME for a group's targets. It can also be alert:NAME, export:NAME, agent:NAME or \
+           window:NUMBER.\n\
+           A target can't be removed while another one depends on it. Without --with-data, the \
+           history is kept.\n\
+           --with-data needs the running manager, and also accepts what was removed earlier. For a \
+           group, it deletes only the time that targets spent in that group.",
+    free_max: TARGETS_MAX,
+};
+
+/// Runs the `remove` command, which removes the matching entries from the fleet file. Their history
+/// is kept unless `--with-data` is given.
+pub fn remove(args: &Args) -> Result<String, EarlyExit> {
+    run(args, &FleetEditor::open(args)?)
+}
+
+pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
+    if args.positionals().is_empty() {
+        return Err(EarlyExit::Usage("PATTERN is missing".into()));
+    }
+    if args.flag("--with-data") {
+        return forget::remove_with_data(args, editor);
+    }
+    let edited = editor.edit(|fleet| remove_entries(fleet, args.positionals()))?;
+    if args.flag("--json") {
+        return Ok(editor.document(edited.is_changed, |o| write_removed(o, &edited.output)));
+    }
+    Ok(describe_removal(&editor.path, &edited.output) + &editor.describe_in_menu(edited.is_changed))
+}
+
+/// Removes the entries that `words` select. After a failure, the caller must discard `fleet`.
+pub(super) fn remove_entries(fleet: &mut Fleet, words: &[String]) -> Result<Removed> {
+    let removed = fleet.remove(words)?;
+    fleet.require_matching_patterns()?;
+    Ok(removed)
+}
+
+fn write_removed(o: &mut Object<'_>, removed: &Removed) {
+    o.field("removed", &removed.names());
+}
+
+/// Returns the line that confirms a removal from the fleet file at `path`.
+fn describe_removal(path: &Path, removed: &Removed) -> String {
+    let names = format_list(&removed.names(), LISTED_NAMES_MAX);
+    let mut text = format!("{}: {names} removed", path.display());
+    if removed.others.is_empty() {
+        text += &format!(" ({})", pluralize(removed.targets.len(), "target"));
+    }
+    text + "\n"
+}

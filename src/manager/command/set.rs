@@ -1,0 +1,220 @@
+//! `tcpmon-manager set`, `pause` and `resume`: change the settings of entries in the fleet file.
+
+use std::collections::HashSet;
+
+use crate::base::error::{Error, Result};
+use crate::base::json::{self, Object};
+use crate::base::text::format_list;
+use crate::base::units::pluralize;
+use crate::manager::command::args::{CONFIG_IN_USE, DATA};
+use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
+use crate::manager::fleet_file;
+use crate::model::Name;
+use crate::model::config::edit::{Change, Section, Selector, Setting};
+use crate::model::config::{Fleet, FleetAgent, PATTERNS_MAX};
+use crate::sys::cli::{Args, EarlyExit, Program};
+
+/// Maximum number of settings in one command.
+const SETTINGS_MAX: usize = 256;
+/// Maximum number of changes that are printed as text. Any others are only counted.
+const LISTED_CHANGES_MAX: usize = 40;
+/// Maximum number of names that a hint lists.
+const LISTED_NAMES_MAX: usize = 8;
+
+pub(super) const SET: Program = Program {
+    name: "tcpmon-manager set",
+    about: "Changes settings in the fleet file, or lists them.",
+    usage: &[
+        "tcpmon-manager set NAME [KEY=VALUE...] [--json] [--config FILE] [--data DIR]",
+        "tcpmon-manager set --fleet [KEY=VALUE...]",
+    ],
+    opts: &[
+        "--fleet  change the fleet's own keys: zone, local, page.KEY and defaults.KEY",
+        JSON,
+        CONFIG_IN_USE,
+        DATA,
+    ],
+    more: "\
+NAME is a target, a pattern such as 'cam*', or group:NAME, agent:NAME,
+alert:NAME, export:NAME or window:NUMBER. A new group, receiver or export is
+created. The keys are those of the fleet file; an unknown key lists them.
+Lists are comma-separated, and an empty value restores the default. Without
+KEY=VALUE, the command lists the settings that differ from the defaults.
+  set wiki address=https://wiki.example.org/health body='Family Wiki'
+  set api json.status=UP headers.Authorization='Bearer ${API_TOKEN}'
+  set 'cam*' depends_on=switch interval=1m slow=
+  set laptop name=kitchen-laptop title='Laptop in the kitchen'
+  set alert:phone webhook=https://ntfy.sh/my-topic body=ntfy quiet=22:00-07:00
+  set --fleet zone=Europe/Berlin page.title=Home
+  set group:bakery title='Bakery' token_file=bakery.token
+To create a token: (umask 077; openssl rand -hex 16 >bakery.token)",
+    free_max: SETTINGS_MAX,
+};
+
+pub(super) const PAUSE: Program = Program {
+    name: "tcpmon-manager pause",
+    about: "Stops probing some targets, and keeps their history.",
+    usage: &["tcpmon-manager pause PATTERN... [--json] [--config FILE] [--data DIR]"],
+    opts: &[JSON, CONFIG_IN_USE, DATA],
+    more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
+           group:NAME. A paused target alerts nobody, and reports count the time as unobserved. \
+           To mute alerts while the probes go on, use silence or maintenance.",
+    free_max: PATTERNS_MAX,
+};
+
+pub(super) const RESUME: Program = Program {
+    name: "tcpmon-manager resume",
+    about: "Probes paused targets again.",
+    usage: &["tcpmon-manager resume PATTERN... [--json] [--config FILE] [--data DIR]"],
+    opts: &[JSON, CONFIG_IN_USE, DATA],
+    more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
+           group:NAME.",
+    free_max: PATTERNS_MAX,
+};
+
+/// What an edit has changed, and what the user should know about its consequences.
+pub(super) struct SetOutcome {
+    changes: Vec<Change>,
+    hints: Vec<String>,
+}
+
+pub(super) fn set(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
+    let (name, words) = match args.positionals() {
+        words if args.flag("--fleet") => (None, words),
+        [name, words @ ..] if !name.contains('=') || name.starts_with("dns://") => {
+            (Some(name), words)
+        }
+        _ => return Err(EarlyExit::Usage("NAME or --fleet is missing".into())),
+    };
+    let settings = Setting::parse_all(words)?;
+    let select = |fleet: &Fleet| name.map_or_else(Selector::fleet, |name| fleet.selector(name));
+    if settings.is_empty() {
+        let fleet = fleet_file::read(&editor.path)?;
+        return Ok(list_settings(&fleet, &select(&fleet), args.flag("--json"))?);
+    }
+    let edited = apply(editor, |fleet| vec![select(fleet)], &settings)?;
+    Ok(render(args, editor, &edited))
+}
+
+pub(super) fn pause(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
+    set_paused(args, editor, "true")
+}
+
+pub(super) fn resume(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
+    set_paused(args, editor, "")
+}
+
+fn set_paused(args: &Args, editor: &FleetEditor<'_>, value: &str) -> Result<String, EarlyExit> {
+    if args.positionals().is_empty() {
+        return Err(EarlyExit::Usage("PATTERN is missing".into()));
+    }
+    let patterns = args.positionals().iter();
+    let selectors: Vec<_> = patterns.map(|word| Selector::new(Section::Target, word)).collect();
+    let edited = apply(editor, |_| selectors.clone(), &[Setting::new("paused", value)])?;
+    Ok(render(args, editor, &edited))
+}
+
+/// Applies `settings` to the entries that `select` chooses, and saves the file.
+pub(super) fn apply(
+    editor: &FleetEditor<'_>,
+    select: impl Fn(&Fleet) -> Vec<Selector>,
+    settings: &[Setting],
+) -> Result<Edited<SetOutcome>> {
+    let is_rename = settings.iter().any(|setting| setting.key == "name");
+    editor.edit(|fleet| {
+        let loaded = if is_rename { editor.loaded_fleet() } else { None };
+        let before = fleet.clone();
+        let mut changes = Vec::new();
+        for selector in select(fleet) {
+            changes.extend(fleet.set(&selector, settings, loaded.as_ref())?);
+        }
+        Ok(SetOutcome { changes, hints: hints(&before, fleet) })
+    })
+}
+
+/// Returns hints about consequences of an edit that the user may not expect.
+fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
+    let mut hints = Vec::new();
+    let mut moved = Vec::new();
+    for (old, new) in before.targets.iter().zip(&after.targets) {
+        let names_agents = new.agents.is_some() || new.group_agents.is_some();
+        if new.has_credentials() && !old.has_credentials() && !names_agents {
+            moved.push(new.name.as_str());
+        }
+        let preset = new.exchange.http_preset().filter(|_| new.exchange != old.exchange);
+        let warning = preset.and_then(|preset| preset.literal_warnings().pop());
+        if let Some(warning) = warning.filter(|_| hints.is_empty()) {
+            hints.push(format!("{}: {warning}", new.name));
+        }
+    }
+    if !moved.is_empty() && !after.agents.iter().all(FleetAgent::is_built_in) {
+        let names = format_list(&moved, LISTED_NAMES_MAX);
+        hints.push(format!(
+            "only the manager probes {names} now, because of the credentials; to send them to an agent, set agents=NAME"
+        ));
+    }
+
+    let used: HashSet<&Name> = after.targets.iter().filter_map(|t| t.group.as_ref()).collect();
+    for group in after.groups.iter().skip(before.groups.len()) {
+        let name = &group.name;
+        if !used.contains(name) {
+            hints.push(format!(
+                "{name} has no targets yet; to move one there, run: set NAME group={name}"
+            ));
+        }
+    }
+    hints
+}
+
+fn render(args: &Args, editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) -> String {
+    if !args.flag("--json") {
+        return describe(editor, edited);
+    }
+    editor.document(edited.is_changed, |o| {
+        o.objects("changes", &edited.output.changes, write_change)
+            .field("hints", &edited.output.hints);
+    })
+}
+
+fn write_change(o: &mut Object<'_>, change: &Change) {
+    o.str("entry", &change.entry.to_string())
+        .str("key", &change.key)
+        .or_null("old", change.old.clone())
+        .or_null("new", change.new.clone());
+}
+
+/// Returns the text that says what an edit has changed.
+pub(super) fn describe(editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) -> String {
+    let SetOutcome { changes, hints } = &edited.output;
+    let mut lines: Vec<String> =
+        changes.iter().take(LISTED_CHANGES_MAX).map(Change::to_string).collect();
+    if changes.len() > LISTED_CHANGES_MAX {
+        lines.push(format!("and {}", pluralize(changes.len() - LISTED_CHANGES_MAX, "more change")));
+    }
+    lines.extend(hints.iter().cloned());
+    escaped_lines(lines) + &editor.describe_saving(edited.is_changed)
+}
+
+/// Lists the settings of the selected entries that differ from the defaults.
+fn list_settings(fleet: &Fleet, selector: &Selector, is_json: bool) -> Result<String> {
+    let entries = fleet.list_settings(selector).map_err(Error::new)?;
+    if is_json {
+        return Ok(json::document(|o| {
+            o.field("changed", &false).objects("entries", &entries, |o, (entry, settings)| {
+                o.str("entry", &entry.to_string()).object("settings", |o| {
+                    for Setting { key, value } in settings {
+                        o.str(key, value);
+                    }
+                });
+            });
+        }));
+    }
+    let mut lines = Vec::new();
+    for (entry, mut settings) in entries {
+        settings.retain(|setting| setting.key != "name");
+        let remark = if settings.is_empty() { ": all settings have their defaults" } else { "" };
+        lines.push(format!("{entry}{remark}"));
+        lines.extend(settings.iter().map(|Setting { key, value }| format!("  {key} = {value}")));
+    }
+    Ok(escaped_lines(lines))
+}

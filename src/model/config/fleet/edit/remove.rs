@@ -1,0 +1,123 @@
+//! Removes entries from a fleet. An entry that others still need is refused, because dropping the
+//! references to it would change what is alerted without anybody noticing.
+
+use std::collections::HashSet;
+
+use super::{Section, Selector, fail_on_problems};
+use crate::model::Name;
+use crate::model::config::{Fleet, FleetTarget};
+
+/// The entries that were removed from a fleet.
+#[derive(Default)]
+pub(crate) struct Removed {
+    pub targets: Vec<FleetTarget>,
+    pub others: Vec<Selector>,
+}
+
+impl Removed {
+    /// Returns the entries as a user would name them.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let targets = self.targets.iter().map(|target| target.name.to_string());
+        targets.chain(self.others.iter().map(Selector::to_string)).collect()
+    }
+}
+
+impl Fleet {
+    /// Removes the entries that `words` select. `group:NAME` stands for the group's targets.
+    ///
+    /// The caller finishes with [`Fleet::require_matching_patterns`].
+    pub(crate) fn remove(&mut self, words: &[String]) -> Result<Removed, String> {
+        let mut target_words = Vec::new();
+        let mut others = Vec::new();
+        for word in words {
+            let selector = self.selector(word);
+            if matches!(selector.section, Section::Target | Section::Group) {
+                target_words.push(word.clone());
+                continue;
+            }
+            let names = self.names(selector.section);
+            for index in self.find(&selector)? {
+                let entry = Selector::new(selector.section, &names[index]);
+                if !others.contains(&entry) {
+                    others.push(entry);
+                }
+            }
+        }
+
+        let (indices, mut problems) = self.find_targets(&target_words);
+        let mut removed = Removed { targets: Vec::new(), others };
+        for (index, target) in std::mem::take(&mut self.targets).into_iter().enumerate() {
+            let list =
+                if indices.contains(&index) { &mut removed.targets } else { &mut self.targets };
+            list.push(target);
+        }
+        self.remove_others(&removed.others)?;
+        problems.extend(self.dangling_references(&removed.targets));
+        fail_on_problems(problems)?;
+        Ok(removed)
+    }
+
+    fn remove_others(&mut self, entries: &[Selector]) -> Result<(), String> {
+        let is_kept = |section, name: &str| !entries.contains(&Selector::new(section, name));
+        self.alerts.retain(|rule| is_kept(Section::Alert, rule.name.as_str()));
+        self.export.retain(|rule| is_kept(Section::Export, rule.name.as_str()));
+        let mut numbers = 1_usize..;
+        self.maintenance
+            .retain(|_| numbers.next().is_some_and(|n| is_kept(Section::Window, &n.to_string())));
+        for agent in entries.iter().filter(|entry| entry.section == Section::Agent) {
+            if !self.remove_agent(&agent.name.parse()?)? {
+                return Err(format!(
+                    "{agent} only handles the targets that no other agent may: change their \"agents\" instead"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a message for each dependency and anchor that names one of the `removed` targets.
+    fn dangling_references(&self, removed: &[FleetTarget]) -> Vec<String> {
+        let removed: HashSet<&Name> = removed.iter().map(|target| &target.name).collect();
+        let remaining = |names: &[Name]| {
+            let kept = names.iter().filter(|name| !removed.contains(name));
+            kept.map(Name::as_str).collect::<Vec<_>>().join(",")
+        };
+        let mut problems = Vec::new();
+        for FleetTarget { name, depends_on, .. } in &self.targets {
+            for parent in depends_on.iter().filter(|parent| removed.contains(parent)) {
+                problems.push(format!(
+                    "{parent}: {name} depends on it; first change that with: set {name} depends_on={}", remaining(depends_on)
+                ));
+            }
+        }
+        for agent in &self.agents {
+            let name = &agent.name;
+            for anchor in agent.anchors.iter().filter(|anchor| removed.contains(anchor)) {
+                problems.push(format!(
+                    "{anchor}: it is an anchor of {name}; first change that with: set agent:{name} anchors={}", remaining(&agent.anchors)
+                ));
+            }
+        }
+        problems
+    }
+
+    /// Fails if a removal has left a maintenance window, a receiver, an export or the status page
+    /// with a pattern that matches nothing.
+    pub(crate) fn require_matching_patterns(&self) -> Result<(), String> {
+        let mut problems = Vec::new();
+        for (path, pattern) in self.unmatched_patterns() {
+            let mut parts = path.split(['[', ']']);
+            let list = parts.next().unwrap_or_default();
+            let index = parts.next().and_then(|index| index.parse().ok()).unwrap_or(0);
+            let command = match list {
+                "maintenance" => format!("maintenance '{pattern}' none"),
+                "alerts" => format!("set alert:{} targets=LIST", self.alerts[index].name),
+                "export" => format!("set export:{} targets=LIST", self.export[index].name),
+                _ => "set --fleet page.hide=LIST".to_string(),
+            };
+            problems.push(format!(
+                "{path}: {pattern} would no longer match any target; first change that with: {command}"
+            ));
+        }
+        fail_on_problems(problems)
+    }
+}

@@ -1,0 +1,110 @@
+//! Tests the commands that edit the fleet file while a manager is running.
+
+use std::fs;
+
+use super::support::{Finished, Running, Site, program, run};
+
+fn command(site: &Site, words: &[&str]) -> Finished {
+    run(&mut site.reading_command(words))
+}
+
+/// Starts a manager that probes the target `t0` itself.
+fn serve(site: &Site, options: &[&str]) -> Running {
+    let fleet =
+        format!(r#"{{"defaults":{{"interval":"100ms"}},"targets":["t0 {}"]}}"#, site.ports[0]);
+    fs::write(site.path("fleet.json"), fleet).unwrap();
+    let mut manager = site.serve(options);
+    manager.stderr.line("monitoring ");
+    manager
+}
+
+#[test]
+fn an_edit_is_in_effect_when_the_command_returns() {
+    let site = Site::new(2);
+    let _manager = serve(&site, &[]);
+    site.grows("local", 3);
+    let address = site.ports[1].to_string();
+    command(&site, &["set", "t0", "name=web", &format!("address={address}")])
+        .code(0)
+        .stdout_has("web: name = web (was t0)\n")
+        .stdout_has("saved, and applied by the manager");
+    command(&site, &["status", "web", "--json"]).code(0).stdout_has(&address);
+    // The target has one history, although both its name and its address have changed.
+    let report = site.reading(&["report", "--json"]);
+    assert!(report.contains(r#""name":"web""#) && !report.contains(r#""name":"t0""#), "{report}");
+
+    command(&site, &["remove", "web"]).code(0);
+    command(&site, &["status", "web", "--check"]).code(1);
+}
+
+#[test]
+fn an_edit_that_the_manager_rejects_is_undone() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &[]);
+    let before = fs::read(site.path("fleet.json")).unwrap();
+    let address = format!("address={}", site.ports[0]);
+    command(&site, &["set", "agent:pi", &address, "key_file=missing.key"])
+        .code(1)
+        .stderr_has("missing.key")
+        .stderr_has("nothing was changed");
+    assert_eq!(fs::read(site.path("fleet.json")).unwrap(), before);
+
+    // An edit is kept if the manager rejects the file with or without it.
+    let broken = format!(
+        r#"{{"agents":[{{"name":"pi","dials_in":true,"key_file":"missing.key"}}],"targets":["t0 {}"]}}"#,
+        site.ports[0]
+    );
+    fs::write(site.path("fleet.json"), broken).unwrap();
+    command(&site, &["set", "t0", "slow=1s"]).code(1).stderr_has("the edit was saved, but");
+    command(&site, &["set", "agent:pi", "key_file="]).code(0);
+    command(&site, &["set", "t0"]).code(0).stdout_has("  slow = 1s\n");
+}
+
+#[test]
+fn json_output_says_whether_anything_has_changed() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &["--http", "127.0.0.1:0"]);
+    for (line, expected) in [
+        ("add job=heartbeat:1d --set grace=1h", r#""added":true,"url":"http://127.0.0.1:"#),
+        (
+            "set job title=Backup",
+            r#""changes":[{"entry":"job","key":"title","old":null,"new":"Backup"}]"#,
+        ),
+        ("pause job", r#""key":"paused","old":null,"new":"true""#),
+        ("resume job", r#""key":"paused","old":"true","new":null"#),
+        ("maintenance job Sun 02:00-03:00", r#""entry":"window:1","settings":{"targets":"job""#),
+        ("maintenance job none", r#""removed":1,"windows":[]"#),
+    ] {
+        let words: Vec<&str> = line.split(' ').chain(["--json"]).collect();
+        command(&site, &words).code(0).stdout_has(r#"{"changed":true,"#).stdout_has(expected);
+        command(&site, &words).code(0).stdout_has(r#"{"changed":false,"#);
+    }
+    command(&site, &["add", "job=heartbeat:1d", "--set", "grace=2h"])
+        .code(1)
+        .stderr_has("job already exists, with other settings");
+    command(&site, &["remove", "job", "--json"]).code(0).stdout_has(r#""removed":["job"]"#);
+}
+
+#[test]
+fn commands_work_at_both_prompts_of_the_menu() {
+    let site = Site::new(1);
+    site.fleet(&[], 1, "100ms");
+    let mut command = program("tcpmon-manager");
+    command.arg("--config").arg(site.path("fleet.json")).arg("--data").arg(site.path("manager"));
+    let mut menu = Running::start(command.args(["--listen", "127.0.0.1:0"]));
+    for (line, expected) in [
+        ("silence t0 --note 'new cable'", "t0"),
+        ("invite pi --group shop", "tcpmon-agent join 'tcpmon:"),
+        ("validate", "fleet.json: ok"),
+        ("2", "Type ? for help."),
+        ("tcpmon-manager silence", "new cable"),
+        ("report --json", r#""unobserved_ms""#),
+        ("t0", "Settings of t0"),
+        ("status t0 --json", r#""name":"t0""#),
+        ("set group:shop", "agents = pi"),
+    ] {
+        menu.send(line);
+        menu.stdout.line_where(expected, |said| said.contains(expected) && !said.starts_with("> "));
+    }
+    menu.finish().code(0);
+}
