@@ -8,11 +8,15 @@ fn command(site: &Site, words: &[&str]) -> Finished {
     run(&mut site.reading_command(words))
 }
 
-/// Starts a manager that probes the target `t0` itself.
-fn serve(site: &Site, options: &[&str]) -> Running {
+/// Writes a fleet file in which the manager probes the target `t0` itself.
+fn write_fleet(site: &Site) {
     let fleet =
         format!(r#"{{"defaults":{{"interval":"100ms"}},"targets":["t0 {}"]}}"#, site.ports[0]);
     fs::write(site.path("fleet.json"), fleet).unwrap();
+}
+
+fn serve(site: &Site, options: &[&str]) -> Running {
+    write_fleet(site);
     let mut manager = site.serve(options);
     manager.stderr.line("monitoring ");
     manager
@@ -88,7 +92,7 @@ fn json_output_says_whether_anything_has_changed() {
 #[test]
 fn commands_work_at_both_prompts_of_the_menu() {
     let site = Site::new(1);
-    site.fleet(&[], 1, "100ms");
+    write_fleet(&site);
     let mut command = program("tcpmon-manager");
     command.arg("--config").arg(site.path("fleet.json")).arg("--data").arg(site.path("manager"));
     let mut menu = Running::start(command.args(["--listen", "127.0.0.1:0"]));
@@ -107,4 +111,23 @@ fn commands_work_at_both_prompts_of_the_menu() {
         menu.stdout.line_where(expected, |said| said.contains(expected) && !said.starts_with("> "));
     }
     menu.finish().code(0);
+}
+
+#[test]
+fn a_forgotten_agent_leaves_only_what_other_targets_need() {
+    let site = Site::new(1);
+    let (_agent, address) = site.agent("pi", "127.0.0.1:0");
+    let port = site.ports[0];
+    let fleet = format!(
+        r#"{{"agents":[{{"name":"pi","address":"{address}"}}],"local":true,"defaults":{{"interval":"100ms"}},
+            "groups":[{{"name":"shop","agents":["pi"]}}],
+            "targets":[{{"name":"till","address":"{port}","group":"shop"}},
+                       {{"name":"web","address":"{port}","agents":["pi","local"]}}]}}"#
+    );
+    fs::write(site.path("fleet.json"), fleet).unwrap();
+    let _manager = site.serve(&[]);
+    site.grows("pi", 5);
+    command(&site, &["remove", "group:shop", "--with-data"]).code(0).stdout_has("agents' clocks");
+    let state = fs::read_to_string(site.path("manager/agents/pi.json")).unwrap();
+    assert!(!state.contains("till"), "{state}");
 }

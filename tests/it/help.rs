@@ -81,7 +81,7 @@ fn bash_completes_commands_and_options() {
         _tcpmon \"$1\"
         echo \"${COMPREPLY[*]}\"";
     for (name, typed, expected) in [
-        ("tcpmon-manager", &["s"][..], "serve status silence"),
+        ("tcpmon-manager", &["s"][..], "serve status silence set"),
         ("tcpmon-manager", &["serve", "--hi"], "--history-limit"),
         ("tcpmon-manager", &["validate", "fl"], ""),
         ("tcpmon-agent", &["c"], "check"),

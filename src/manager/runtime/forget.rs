@@ -7,8 +7,9 @@ use std::sync::Arc;
 use super::{Core, lock};
 use crate::base::error::Result;
 use crate::manager::fleet_file;
+use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::matching::agent_names;
-use crate::manager::store::{agent_state, invitations, replay, run_log};
+use crate::manager::store::{invitations, replay, run_log};
 use crate::model::Name;
 use crate::model::config::Fleet;
 use crate::model::maintenance::Pattern;
@@ -47,7 +48,7 @@ impl Core {
     }
 
     /// Deletes the keys of the agents in `names` that have left the fleet. Also deletes each such
-    /// agent's history, unless it contains results for a target whose data must be kept.
+    /// agent's history and state, unless the history contains results for a target whose data must be kept.
     fn delete_agents(&self, names: &[Name]) -> Result<()> {
         let data = self.data();
         let catalogue = &self.fleet().catalogue;
@@ -56,18 +57,28 @@ impl Core {
         for name in &removed {
             invitations::revoke(data, name)?;
         }
+        let mut with_history = Vec::new();
         for (agent, id, dir) in replay::histories(data)? {
             if !removed.contains(&&agent) {
                 continue;
             }
             let known_as = agent_names(&dir, &agent, catalogue);
             if catalogue.targets().any(|target| !catalogue.assigned(target, &known_as).is_empty()) {
+                with_history.push(agent);
                 continue;
             }
             *lock(&self.history(id)) = None;
             files::remove_dir(&dir)?;
             files::remove(&run_log::path(data, id))?;
-            files::remove(&agent_state::path(data, &agent))?;
+        }
+        for agent in removed {
+            if !with_history.contains(agent) {
+                files::remove(&agent_state::path(data, agent))?;
+            } else if let Some(mut state) = AgentState::load_own(data, agent)? {
+                // Reading the remaining results takes the measurements of the agent's clock.
+                state.states.clear();
+                state.save(data, agent)?;
+            }
         }
         Ok(())
     }

@@ -89,6 +89,7 @@ impl View<'_> {
             }
             [_, key, ref value @ ..]
                 if !line.contains('|')
+                    && (entry.is_ok() || !first.contains([':', '=']))
                     && !key.contains(['.', ':', '='])
                     && (!value.is_empty() || entry.is_ok()) =>
             {

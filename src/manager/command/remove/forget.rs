@@ -225,7 +225,8 @@ fn describe_outcome(data: &Path, hidden: &[&str], deleted: &[&str], kept: &[&str
     text += "stays on disk:\n";
     if !kept.is_empty() {
         text += &format!(
-            "  the hidden results in the history of {}, until they expire, because they share files with other results\n",
+            "  the hidden results in the history of {}, until they expire, because they share files with other results\n  \
+             the measurements of those agents' clocks, which are needed to read the other results\n",
             list(kept)
         );
     }
