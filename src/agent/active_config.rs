@@ -116,9 +116,15 @@ impl ActiveConfig {
         }
         let targets =
             config::parse_agent_config(text.as_bytes(), &self.reach).map_err(problem_texts)?;
+        let mut head = offered.json();
+        // Release 0.3.0 ignores unknown keys only in this line, and must start after a rollback.
+        if let Some((without_secrets, secrets)) = config::split_secrets(&targets) {
+            text = without_secrets;
+            head.insert_str(head.len() - "}".len(), &format!(",\"secrets\":{}", secrets.json()));
+        }
         // Prepend the revision line in place, because the configuration may be large and expensive
         // to copy.
-        text.insert_str(0, &format!("{}\n", offered.json()));
+        text.insert_str(0, &format!("{head}\n"));
         text.push('\n');
         self.file.save_bytes(text.as_bytes()).map_err(|error| vec![error.to_string()])?;
         memory::release(text.into_bytes());
@@ -149,8 +155,10 @@ fn parse(bytes: &[u8]) -> Result<(Revision, Vec<Target>), String> {
     let (head, text) = bytes.split_at(newline);
     let value = json::parse(head).map_err(|error| format!("revision line: {error}"))?;
     let revision = Revision::read(&value)?;
-    let targets = config::parse_agent_config(text, &AddressFilter::default())
+    let mut targets = config::parse_agent_config(text, &AddressFilter::default())
         .map_err(|problems| problem_texts(problems).join("; "))?;
+    let secrets: Option<config::HttpSecrets> = value.field("secrets")?;
+    config::restore_secrets(&mut targets, secrets.unwrap_or_default());
     Ok((revision, targets))
 }
 
@@ -211,6 +219,25 @@ mod tests {
         let (again, targets) = ActiveConfig::open(dir.path(), AddressFilter::default());
         assert_eq!(again.revision.as_ref(), Some(&revision(1, 1, 1)));
         assert_eq!(targets, taken);
+    }
+
+    #[test]
+    fn the_saved_configuration_has_no_key_that_the_previous_release_rejects() {
+        let fleet = br#"{"targets":["a h:1","b http://h/",
+            {"name":"c","address":"h:80","script":{"preset":"http","headers":{"Accept":"${KEY}"}}}]}"#;
+        let fleet = config::parse_fleet(fleet, config::KeyRule::Waived).unwrap();
+        let variable = |_: &str| Some("hunter2".to_string());
+        let targets: Vec<Target> =
+            fleet.targets.iter().map(|target| fleet.resolved_in(target, &variable)).collect();
+        let text = config::agent_config_json(&targets);
+        assert!(text.contains("\"secrets\""));
+
+        let dir = tempfile::tempdir().unwrap();
+        let open = || ActiveConfig::open(dir.path(), AddressFilter::default());
+        let taken = open().0.offer(&revision(1, 1, 1), false, text).unwrap();
+        let saved = std::fs::read_to_string(dir.path().join("config.jsonl")).unwrap();
+        assert!(!saved.lines().nth(1).unwrap().contains("\"secrets\""));
+        assert_eq!(Some(open().1), taken);
     }
 
     #[test]

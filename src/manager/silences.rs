@@ -112,7 +112,7 @@ impl Muted<'_> {
         let fleet = self.others.map(|(_, fleet)| fleet).filter(|fleet| fleet.has_had_maintenance());
         let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
         let Some(target) = catalogue.listed(target.0) else { return Vec::new() };
-        let periods = catalogue.occurrences(window, EXCLUDED_MAX).of(target);
+        let periods = catalogue.maintenance_of(target, window, EXCLUDED_MAX);
         periods.iter().filter(|period| period.window.exclude).map(|period| period.span).collect()
     }
 

@@ -9,6 +9,7 @@ mod coverage;
 pub mod dispatcher;
 pub mod receiver;
 pub mod rehearse;
+mod saved;
 
 #[cfg(not(test))]
 #[doc(hidden)]

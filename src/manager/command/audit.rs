@@ -312,6 +312,19 @@ impl Audit {
                 &format!("{}: missing or damaged, so lost runs may go unnoticed\n", path.display());
         }
 
+        for agent in &self.agents {
+            let dropped = agent.epochs.iter().map(|epoch| epoch.totals.dropped);
+            let dropped = dropped.fold(0, u64::saturating_add);
+            if dropped > 0 {
+                let records = if dropped == 1 { "record was" } else { "records were" };
+                out += &format!(
+                    "{}: {} {records} dropped, so reports may lack results\n",
+                    agent.name,
+                    format_count(dropped)
+                );
+            }
+        }
+
         let verdict = if self.ok() { "ok: no" } else { "NOT OK:" };
         let is_behind = self.epochs().any(|epoch| epoch.to_fetch > 0);
         let backlog = if is_behind { "; some have not been fetched yet" } else { "" };

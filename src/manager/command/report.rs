@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use crate::base::error;
 use crate::base::json::{self, Field};
-use crate::base::time_zone::Zone;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::control_client::send_request;
-use crate::manager::command::zone::{ZONE, command_zone};
+use crate::manager::command::zone::{ZONE, command_zone, requested_zone};
 use crate::manager::history::report::{Format, Report, ReportRequest, build, customer_selection};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{resolve_patterns, select_past};
@@ -70,7 +69,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let path = args::fleet_path(args)?;
     let data = args::data_dir(args)?;
     let fleet = invitations::load_active_fleet(&data, &path)?;
-    let period = requested_period(args, &command_zone(args, &fleet)?)?;
+    let period = requested_period(args, &fleet)?;
     let request = ReportRequest { unobserved, ..period };
     let report = requested_report(&data, &fleet.into(), args.positionals(), request, format)?;
     if !data.is_dir() {
@@ -78,7 +77,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let _ =
             writeln!(io::stderr(), "{data} does not exist, so the report is empty; check --data");
     }
-    if format == Format::Csv && !report.is_final() {
+    if format == Format::Csv && (!report.is_final() || report.has_lost_results()) {
         // CSV has no field for the warning that the report is not final, so print it to stderr.
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
     }
@@ -165,12 +164,21 @@ fn requested_format(args: &Args) -> Result<Format, String> {
 }
 
 /// Returns a report request for the period given by `--month`, or by `--since` and `--until`.
-fn requested_period(args: &Args, zone: &Zone) -> Result<ReportRequest, EarlyExit> {
+fn requested_period(args: &Args, fleet: &Fleet) -> Result<ReportRequest, EarlyExit> {
     let now = clock::wall();
-    let Some(month) = args.parsed("--month", |text| ReportRequest::for_month(text, now, zone))?
-    else {
-        let (from, until) = args::period(args, now, zone)?;
-        return Ok(ReportRequest::new(Span { from, until }, now, zone.clone()));
+    let zone = command_zone(args, fleet)?;
+    let has_own_zone = requested_zone(args)?.is_some();
+    // Ignore invalid patterns here, because the selection reports them.
+    let patterns = resolve_patterns(args.positionals(), fleet).unwrap_or_default();
+    let month = args.parsed("--month", |text| {
+        if has_own_zone {
+            return ReportRequest::for_month(text, now, &zone);
+        }
+        ReportRequest::for_month_of(text, now, fleet, &patterns)
+    })?;
+    let Some(month) = month else {
+        let (from, until) = args::period(args, now, &zone)?;
+        return Ok(ReportRequest::new(Span { from, until }, now, zone));
     };
     if args.flag("--since") || args.flag("--until") {
         return Err(EarlyExit::Usage("--month can't be combined with --since or --until".into()));

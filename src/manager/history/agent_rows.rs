@@ -18,7 +18,7 @@ use crate::model::config::{CatalogueTarget, Matcher, Selection};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::LineEvidence;
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
@@ -62,6 +62,8 @@ pub struct HistoricalRow<C> {
 pub struct AgentReplay<C> {
     pub(super) matcher: HistoryMatcher,
     records: RecordRouter,
+    /// The run and the sequence number of the latest record.
+    position: Option<(Epoch, u64)>,
 
     pub rows: ByName<Box<HistoricalRow<C>>>,
     pub(super) site: SiteRecords,
@@ -81,6 +83,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         AgentReplay {
             matcher,
             records,
+            position: None,
             rows: ByName::default(),
             site: SiteRecords::default(),
             has_new_faults: false,
@@ -107,6 +110,11 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             if at == record.at { recorded_at } else { clocks.manager_time(epoch, record.seq, at) }
         };
         let is_estimate = clocks.is_estimate(epoch, record.seq);
+        // Records that are missing without a gap were damaged or deleted on the manager's disk.
+        let previous = self.position.replace((epoch, record.seq)).filter(|(run, _)| *run == epoch);
+        if let Some((_, seq)) = previous.filter(|(_, seq)| seq + 1 < record.span().first) {
+            self.site.add_loss(epoch, SeqSpan { first: seq + 1, seq: record.span().first - 1 });
+        }
         self.site.apply(epoch, record, recorded_at);
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);

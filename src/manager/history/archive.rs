@@ -75,8 +75,7 @@ impl Archive {
 /// [`StateFile::load`](crate::sys::files::StateFile::load).
 pub(super) fn set_aside_damaged(data: &Path) -> Result<()> {
     let days = DailyStats::file(data).load::<DailyStats>().map(drop);
-    let sites = SavedSites::file(data).load::<SavedSites>().map(drop);
-    days.and(sites)
+    days.and(SavedSites::set_aside_damaged(data))
 }
 
 /// A result accumulator that discards all results, because timelines don't need probe statistics.

@@ -149,6 +149,12 @@ impl DailyStats {
         Some(&self.targets[index])
     }
 
+    /// Returns the period that the saved timeline of `target` covers, if there is one.
+    pub(super) fn saved_period(&self, target: &Name) -> Option<Span> {
+        let changes = decode_changes(self.target(target)?.changes.as_deref()?);
+        Some(Span { from: changes.first()?.0, until: self.until? })
+    }
+
     /// Returns a target's state changes, taken from the saved statistics before `from` and from
     /// `replayed` afterwards. `replayed` is computed from the stored records, which may be
     /// incomplete before `from`.

@@ -1,6 +1,6 @@
 //! The availability of sites (agent locations) over a period.
 //!
-//! Each site's timeline is saved in `sites.json`, so that it outlives the records it was built
+//! Each site's timeline is saved, so that it outlives the records it was built
 //! from. As with targets, the saved timeline is used for periods whose records have been deleted.
 
 use std::cmp::Reverse;
@@ -189,12 +189,14 @@ fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     changes
 }
 
-/// The contents of `sites.json`. The default value is used if the file is missing.
+/// The contents of `sites.json` and `lines.json`. A missing file has no entries.
 #[derive(Debug, Default)]
 pub(crate) struct SavedSites {
     sites: Vec<SavedSite>,
     /// The time up to which the outage timelines in `sites` are complete.
     until: Wall,
+    /// These have a file of their own, because release 0.3.0 would drop them after a rollback.
+    lines: Vec<SavedLine>,
 }
 
 #[derive(Debug)]
@@ -204,15 +206,29 @@ struct SavedSite {
     id: Id,
     running: Vec<(Wall, Wall)>,
     outages: Vec<SiteOutage>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct SavedLine {
+    /// See [`SavedSite::id`].
+    id: Id,
     degraded: Vec<(Wall, Wall)>,
     backup: Vec<(Wall, Wall)>,
     losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
 }
 
-object_fields!(SavedSites: sites, until);
-object_fields!(SavedSite: id, running, outages, degraded or Vec::new(), backup or Vec::new(),
-    losses or Vec::new(), traces or Vec::new());
+object_fields!(SavedSites: sites, until; lines);
+object_fields!(SavedSite: id, running, outages);
+object_fields!(SavedLine: id, degraded, backup, losses, traces);
+
+fn sites_file(data: &Path) -> StateFile {
+    StateFile::new(data.join("sites.json"), "the outages of sites")
+}
+
+fn lines_file(data: &Path) -> StateFile {
+    StateFile::new(data.join("lines.json"), "the incidents of lines")
+}
 
 impl SavedSites {
     /// Collects the last year of outages for each site (an agent's host and network). Each site is
@@ -221,6 +237,7 @@ impl SavedSites {
     pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
         let kept = Span { from: until.before(SAVED_FOR), until };
         let mut sites = Vec::new();
+        let mut lines = Vec::new();
         for (id, timeline) in timelines {
             let mut outages = timeline.outages_within(kept);
             keep_latest(&mut outages, SAVED_MAX);
@@ -230,25 +247,31 @@ impl SavedSites {
             let mut traces = timeline.traces;
             traces.retain(|trace| kept.contains(trace.at));
             keep_latest(&mut traces, SAVED_TRACES_MAX);
-            sites.push(SavedSite {
+            sites.push(SavedSite { id, running: to_saved(&timeline.running, kept), outages });
+            lines.push(SavedLine {
                 id,
-                running: to_saved(&timeline.running, kept),
-                outages,
                 degraded: to_saved(&timeline.degraded, kept),
                 backup: to_saved(&timeline.backup, kept),
                 losses,
                 traces,
             });
         }
-        SavedSites { sites, until }
+        SavedSites { sites, until, lines }
     }
 
-    pub(super) fn file(data: &Path) -> StateFile {
-        StateFile::new(data.join("sites.json"), "the outages of sites")
+    pub(super) fn read_files(data: &Path) -> Result<SavedSites> {
+        let sites: SavedSites = sites_file(data).read()?.unwrap_or_default();
+        Ok(SavedSites { lines: lines_file(data).read()?.unwrap_or_default(), ..sites })
+    }
+
+    /// See [`StateFile::load`].
+    pub(super) fn set_aside_damaged(data: &Path) -> Result<()> {
+        let sites = sites_file(data).load::<SavedSites>().map(drop);
+        sites.and(lines_file(data).load::<Vec<SavedLine>>().map(drop))
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        SavedSites::file(data).save(self)
+        lines_file(data).save(&self.lines).and(sites_file(data).save(self))
     }
 
     /// Replaces the part of `known` before `from` with the site's saved timeline. `known` was built
@@ -260,13 +283,15 @@ impl SavedSites {
         let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
             return known;
         };
+        let line = self.lines.iter().find(|line| ids.contains(&line.id));
+        let line = line.cloned().unwrap_or_default();
         let saved = SiteTimeline {
             running: from_saved(&site.running),
             outages: site.outages.clone(),
-            degraded: from_saved(&site.degraded),
-            backup: from_saved(&site.backup),
-            losses: site.losses.clone(),
-            traces: site.traces.clone(),
+            degraded: from_saved(&line.degraded),
+            backup: from_saved(&line.backup),
+            losses: line.losses,
+            traces: line.traces,
         };
         saved.spliced(from.min(self.until), &known)
     }

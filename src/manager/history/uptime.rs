@@ -3,7 +3,8 @@
 //!
 //! Uptime is the share of observed time in which the target was not down. An outage ends with the
 //! first successful probe. Unobserved and excluded periods neither end an outage nor add to its
-//! duration. An outage that began before the window is counted from the start of the window.
+//! duration, but an outage that is repaired during excluded maintenance ends there unless the
+//! target fails again before any of its time counts. An outage that began before the window is counted from the start of the window.
 
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::StateChange;
@@ -50,21 +51,32 @@ impl Uptime {
         let mut uptime = Uptime::default();
         let mut from = window.from;
         let mut state = State::Stale;
+        // The first success since the target was last down, including excluded time.
+        let mut repaired_at = None;
         // Append a sentinel change to close the last period at the end of the window.
         for (at, next_state) in changes.copied().chain([(window.until, State::Stale)]) {
             let until = at.max(from);
             let excluded_ms = excluded.overlap_ms(from, until);
-            uptime.add_period(from, until.0 - from.0 - excluded_ms, state);
+            match state.is_responding() {
+                Some(true) if from < until => repaired_at = repaired_at.or(Some(from)),
+                Some(false) => repaired_at = None,
+                _ => {}
+            }
+            uptime.add_period(repaired_at.unwrap_or(from), until.0 - from.0 - excluded_ms, state);
             if state == State::Down {
                 uptime.excluded_ms += excluded_ms;
             }
             from = until;
             state = next_state;
         }
+        if let Some(last) = uptime.outages.last_mut() {
+            last.until = last.until.or(repaired_at);
+        }
         uptime
     }
 
-    /// Accounts for `ms` milliseconds spent in `state`, starting at `from`.
+    /// Accounts for `ms` milliseconds spent in `state`. An outage that this begins or ends does so at
+    /// `from`.
     fn add_period(&mut self, from: Wall, ms: u64, state: State) {
         let Some(is_up) = state.is_responding() else { return };
         if ms == 0 {
@@ -219,7 +231,7 @@ pub mod tests {
             (&[(4, 6)][..], (1, 4, 1, 4)),
             (&[(0, 5)], (1, 4, 1, 4)),
             (&[(3, 9)], (0, 0, 0, 0)),
-            (&[(8, 12)], (1, 5, 0, 0)),
+            (&[(8, 12)], (1, 5, 1, 5)),
             (&[(2, 4), (5, 6), (8, 9)], (1, 3, 1, 3)),
         ] {
             let got = outage_sums(DownWhen::Majority, &seen, excluded);
@@ -228,5 +240,8 @@ pub mod tests {
         // A successful probe during excluded maintenance does not end the outage.
         let got = outage_sums(DownWhen::Majority, &["uuuddudduuuu"], &[(5, 6)]);
         assert_eq!(got, (1, 4, 1, 4));
+        // Neither does one that is followed by another failure in the same window.
+        let got = outage_sums(DownWhen::Majority, &["uuuddudddddd"], &[(5, 12)]);
+        assert_eq!(got, (1, 2, 0, 0));
     }
 }

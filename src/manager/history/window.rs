@@ -172,6 +172,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             history.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
             let mut agent_replay = AgentReplay::new(&history.scope, &agent, &dir);
+            agent_replay.site.set_predecessors(replay::predecessors(&dir, &clocks)?);
             // Find out when the agent last stopped before the queried period, because the period
             // may begin in the middle of an outage of the agent's site.
             if let Some((epoch, end)) =
@@ -206,9 +207,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     pub(super) fn read_saved(&mut self) -> Result<()> {
         let days =
             DailyStats::read(&self.data, &self.scope.catalogue).map(|days| self.saved = days);
-        let sites = SavedSites::file(&self.data)
-            .read()
-            .map(|sites| self.saved_sites = sites.unwrap_or_default());
+        let sites = SavedSites::read_files(&self.data).map(|sites| self.saved_sites = sites);
         self.lacks_saved = days.is_err() || sites.is_err();
         days.and(sites)
     }
@@ -373,15 +372,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.scope.catalogue.get(target).map(CatalogueTarget::paused).unwrap_or_default()
     }
 
-    /// Returns the periods whose records were deleted by the manager or lost by `agent`.
-    pub(super) fn missing_records(&self, agent: &Name) -> Spans {
-        let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
-        let mut periods: Vec<Span> =
-            replays.flat_map(|agent_replay| agent_replay.site.lost_periods()).collect();
-        periods.extend(
-            self.certain_from.get(agent).map(|until| Span { from: Wall(0), until: *until }),
-        );
-        Spans::new(periods)
+    /// Returns the periods whose records `agent` wrote, but that were dropped or damaged.
+    pub(super) fn lost_records(&self, agent: &Name) -> Vec<Span> {
+        self.replays_of(agent).flat_map(|agent_replay| agent_replay.site.lost_periods()).collect()
+    }
+
+    /// Returns the period whose records from `agent` were deleted to stay within the history's limit.
+    pub(super) fn deleted_records(&self, agent: &Name) -> Option<Span> {
+        self.certain_from.get(agent).map(|until| Span { from: Wall(0), until: *until })
+    }
+
+    /// See [`SiteRecords::handovers`].
+    pub(super) fn handovers(&self, agent: &Name) -> Vec<Span> {
+        SiteRecords::handovers(&self.site_records(agent))
     }
 
     /// Returns the timeline that `agent` measured for `target`. If several machines have run under
@@ -531,11 +534,16 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns how long the target was scheduled to be probed within the window, by `agent` or, if
     /// that is `None`, by any agent. Maintenance periods that are excluded from uptime are not
-    /// counted.
+    /// counted. A pause counts for the target as a whole, so that it lowers the share of observed time.
     pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>, selection: &Selection) -> u64 {
-        self.scheduled(target, agent, selection)
-            .without(&self.scope.targets[target].excluded)
-            .total_ms()
+        let mut scheduled = self.scheduled(target, agent, selection);
+        if agent.is_none() {
+            let paused = self.paused(target).intersection(&self.selected_spans(target, selection));
+            for span in paused.within(self.scope.window) {
+                scheduled.insert(span);
+            }
+        }
+        scheduled.without(&self.scope.targets[target].excluded).total_ms()
     }
 
     /// Returns the periods within the window in which `agent` (or any agent, if `None`) was
@@ -645,6 +653,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         selection: &Selection,
     ) -> Outage {
         let DownSpan { from, until, ms } = outage;
+        let whole = Span { from, until: until.unwrap_or(window.until) };
+        let until = self.final_pause(target, whole, selection).or(until);
         // Close an ongoing outage at the time when the target was removed.
         let until = until.or_else(|| {
             let removed_at = self.existed(target, selection).within(window).last()?.until;
@@ -677,6 +687,15 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Outage { target: target.clone(), from, until, ms, cause, agents, traces }
     }
 
+    /// Returns when a target was paused during an `outage`, unless it was still down afterwards.
+    fn final_pause(&self, target: &Name, outage: Span, selection: &Selection) -> Option<Wall> {
+        let paused = self.paused(target);
+        paused.within(outage).map(|pause| pause.from).find(|paused_at| {
+            let rest = Span { from: *paused_at, ..outage };
+            self.uptime(target, None, rest, selection).down_ms == 0
+        })
+    }
+
     /// Returns whether `agent` saw the target down at any time during `span`.
     fn saw_down(&self, target: &Name, agent: &Name, span: Span) -> bool {
         let Some(row) = self.row_no(target, agent) else { return false };
@@ -696,6 +715,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
         let mut former: Vec<&Name> =
             self.replays.keys().filter(|name| !current.contains(name)).collect();
+        former.retain(|name| !self.scope.catalogue.has_forgotten(name, now));
         former.sort();
 
         let report = |name: &Name| self.site_report(name, window, selection, now);

@@ -170,11 +170,14 @@ fn lines_within(
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
     // Sort the epochs by start time. Their numbers reflect the order in which they reached the
-    // manager, which may differ from the order in which they ran.
+    // manager, which may differ from the order in which they ran. An epoch that begins with a gap
+    // has no start time, and stays behind the one before it.
     let mut dated = Vec::new();
     let mut start = None;
     for segments in epochs(dir)? {
-        start = segment_start(dir, &segments[0], clocks).or(start);
+        if let Some(first) = first_record(dir, &segments[0]).filter(|first| !is_gap(first)) {
+            start = Some(clocks.manager_time(segments[0].epoch, first.seq, first.at));
+        }
         dated.push((start, segments));
     }
     dated.sort_by_key(|(start, _)| *start);
@@ -258,8 +261,35 @@ pub(crate) fn last_end_before(
 
 /// Returns the clock-corrected time of a segment's first record, or `None` if it can't be read.
 pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
-    let record = Record::parse(&first_line(&dir.join(&segment.name)).ok()??).ok()?;
+    let record = first_record(dir, segment)?;
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))
+}
+
+fn first_record(dir: &Path, segment: &SegmentName) -> Option<Record> {
+    Record::parse(&first_line(&dir.join(&segment.name)).ok()??).ok()
+}
+
+fn is_gap(record: &Record) -> bool {
+    matches!(record.body, Body::Gap { .. })
+}
+
+/// Returns each run whose history begins with a gap, paired with the last earlier run that has other
+/// records. The lost records are from the time after that run.
+pub(crate) fn predecessors(dir: &Path, clocks: &Clocks) -> Result<Vec<(Epoch, Epoch)>> {
+    let mut pairs = Vec::new();
+    let mut earlier = None;
+    for segments in epochs(dir)? {
+        let epoch = segments[0].epoch;
+        let begins_with_gap = first_record(dir, &segments[0]).is_some_and(|first| is_gap(&first));
+        if begins_with_gap {
+            // The oldest run is paired with itself, so that its loss is not attributed to a later one.
+            pairs.push((epoch, earlier.unwrap_or(epoch)));
+        }
+        if !begins_with_gap || segments.iter().any(|of| segment_end(dir, of, clocks).is_some()) {
+            earlier = Some(epoch);
+        }
+    }
+    Ok(pairs)
 }
 
 /// Returns the clock-corrected time of a segment's last record, or `None` if that is unknown.
@@ -267,7 +297,7 @@ fn segment_end(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wal
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
     // Ignore the timestamp of a marker for lost records, because it may have been written long
     // after those records.
-    if matches!(record.body, Body::Gap { .. }) {
+    if is_gap(&record) {
         return None;
     }
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))

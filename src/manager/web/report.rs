@@ -31,7 +31,7 @@ pub fn page(view: &View, request: &Request) -> Result {
         _ => return Err(bad_request("outages", "expected true, together with format=csv")),
     };
 
-    let period = requested_period(view, request, &selected.zone)?;
+    let period = requested_period(view, request, &selected)?;
     let report = build(view, request, period, &selected, format)?;
 
     Ok(match format {
@@ -47,7 +47,7 @@ pub fn page(view: &View, request: &Request) -> Result {
 pub fn api(view: &View, request: &Request) -> Result {
     let selected = view.select(request.query("target"))?;
     let period = if request.query("month").is_some() {
-        requested_period(view, request, &selected.zone)?
+        requested_period(view, request, &selected)?
     } else {
         let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
         ReportRequest::new(window, view.now, selected.zone.clone())
@@ -70,7 +70,8 @@ fn build(
 }
 
 /// Returns a report request for the period given by `month`, or by `since` and `until`.
-fn requested_period(view: &View, request: &Request, zone: &Zone) -> Result<ReportRequest> {
+fn requested_period(view: &View, request: &Request, selected: &Selected) -> Result<ReportRequest> {
+    let zone = &selected.zone;
     let has_bounds = request.query("since").is_some() || request.query("until").is_some();
     match request.query("month") {
         Some(_) if has_bounds => {
@@ -80,7 +81,8 @@ fn requested_period(view: &View, request: &Request, zone: &Zone) -> Result<Repor
             let window = requested_window(view, request, SINCE_DEFAULT, zone)?;
             Ok(ReportRequest::new(window, view.now, zone.clone()))
         }
-        month => ReportRequest::for_month(month.unwrap_or("last"), view.now, zone)
+        month => view
+            .month(month.unwrap_or("last"), selected)
             .map_err(|expected| bad_request("month", &expected)),
     }
 }

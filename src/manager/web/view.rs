@@ -481,6 +481,16 @@ impl View {
         pattern.map_err(|_| bad_request("target", "expected the name of a target"))
     }
 
+    /// Returns a request for the report on the month that `text` names. The error describes the
+    /// expected text.
+    pub fn month(
+        &self,
+        text: &str,
+        selected: &Selected,
+    ) -> std::result::Result<ReportRequest, String> {
+        ReportRequest::for_month_of(text, self.now, &self.core.fleet(), &selected.patterns)
+    }
+
     /// Builds a report on the `selected` targets. The operator gets a customer's HTML report as the
     /// customer does, so that it can be passed on.
     pub fn report(

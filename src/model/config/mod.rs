@@ -26,6 +26,7 @@ mod probe_modules;
 mod schema;
 mod script;
 
+pub(crate) use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
 pub use capability::{Capabilities, Limitations};
 pub(crate) use fleet::{

@@ -15,7 +15,7 @@ use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
 use crate::manager::evaluate::suppression::Suppression;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record, SkipReason};
+use crate::model::record::{Body, Record, SeqSpan, SkipReason};
 use crate::model::stats::Spans;
 use crate::model::{Epoch, PathFault, PathState, Wall};
 
@@ -38,6 +38,8 @@ pub(crate) struct SiteRecords {
     outages: Vec<SiteOutage>,
     /// The periods for which the agent's records were lost.
     lost: Vec<Span>,
+    /// Each run whose first records are lost, paired with the last earlier run that has records.
+    predecessors: Vec<(Epoch, Epoch)>,
     excused: Vec<ExcusedPeriod>,
     pub line: LineRecords,
 }
@@ -90,20 +92,35 @@ impl SiteRecords {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
 
+    /// Declares which run precedes each run whose first records are lost. A reader that skips some
+    /// runs must call this, or such a loss is attributed to the run that it read last.
+    pub fn set_predecessors(&mut self, predecessors: Vec<(Epoch, Epoch)>) {
+        self.predecessors = predecessors;
+    }
+
+    /// Records that the records `lost` of the run `epoch` no longer exist.
+    pub fn add_loss(&mut self, epoch: Epoch, lost: SeqSpan) {
+        let index_of = |epoch| self.runs.iter().rposition(|run| run.epoch == epoch);
+        let predecessor = self.predecessors.iter().find(|(run, _)| *run == epoch);
+        let index = index_of(epoch).or_else(|| match predecessor {
+            Some((_, earlier)) => index_of(*earlier),
+            None => self.runs.len().checked_sub(1).filter(|_| lost.first == 1),
+        });
+        if let Some(index) = index {
+            let lost_count = &mut self.runs[index].lost_count;
+            *lost_count = lost_count.saturating_add(lost.count());
+        }
+    }
+
     /// Applies the next record from the agent run identified by `epoch`. `at` is the record's time
     /// on the manager's clock.
     pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
-        let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         if let Body::Gap { .. } = record.body {
-            // A `Gap` record is a placeholder for lost records. Count those records, but ignore the
-            // gap's timestamp, because it may have been written long after them.
-            if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
-                let lost_count = &mut self.runs[index].lost_count;
-                *lost_count = lost_count.saturating_add(record.span().count());
-            }
-            return;
+            // Ignore the gap's timestamp, because it may have been written long after the records.
+            return self.add_loss(epoch, record.span());
         }
 
+        let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         let index = index.unwrap_or_else(|| {
             self.add_earlier_run(epoch, at);
             self.runs.len() - 1
@@ -190,6 +207,21 @@ impl SiteRecords {
             periods.extend(next_start.map(|until| Span { from: run.last, until }));
         }
         periods
+    }
+
+    /// Returns the periods between the last record of one machine and the start of another that took
+    /// over the agent's name. The first may have kept running without delivering its results.
+    pub fn handovers(histories: &[&SiteRecords]) -> Vec<Span> {
+        let mut handovers = Vec::new();
+        let mut recorded_until = Wall(0);
+        for pair in runs_by_machine(histories).windows(2) {
+            let [(machine, run), (next_machine, next)] = [pair[0], pair[1]];
+            recorded_until = recorded_until.max(run.last);
+            if machine != next_machine && next.has_start && recorded_until < next.first {
+                handovers.push(Span { from: recorded_until, until: next.first });
+            }
+        }
+        handovers
     }
 
     /// Returns the periods in which the agent's process was paused, for example by a sleeping host.
@@ -327,13 +359,13 @@ impl Run {
     }
 
     /// Returns the outages that explain why the agent was not running between `stopped_at` and the
-    /// start of its `next` run.
-    fn gap_outages(&self, stopped_at: Wall, next: &Run) -> Vec<SiteOutage> {
+    /// start of its `next` run. The boot ID of another machine says nothing about this one.
+    fn gap_outages(&self, stopped_at: Wall, next: &Run, is_same_machine: bool) -> Vec<SiteOutage> {
         let gap = Span { from: stopped_at, until: next.first };
         if gap.until.since(gap.from) < RESTART_MAX {
             return Vec::new();
         }
-        if next.boot.as_ref().is_none_or(|(id, _)| id.is_empty()) {
+        if !is_same_machine || next.boot.as_ref().is_none_or(|(id, _)| id.is_empty()) {
             return vec![SiteOutage::new(gap, SiteCause::Unknown)];
         }
         let Some(booted_at) = self.rebooted_at(next) else {
@@ -349,6 +381,16 @@ impl Run {
     }
 }
 
+/// Returns all runs, oldest first, each with the index of its history.
+fn runs_by_machine<'r>(histories: &[&'r SiteRecords]) -> Vec<(usize, &'r Run)> {
+    let mut runs = Vec::new();
+    for (machine, records) in histories.iter().enumerate() {
+        runs.extend(records.runs.iter().map(|run| (machine, run)));
+    }
+    runs.sort_by_key(|(_, run)| run.first);
+    runs
+}
+
 /// Returns the periods in which the agent was running, and the outages found in its records. The
 /// outages are unsorted and may overlap.
 pub(super) fn run_timeline(
@@ -356,8 +398,7 @@ pub(super) fn run_timeline(
     context: &SiteContext,
     now: Wall,
 ) -> SiteTimeline {
-    let mut runs: Vec<&Run> = histories.iter().flat_map(|records| &records.runs).collect();
-    runs.sort_by_key(|run| run.first);
+    let runs = runs_by_machine(histories);
     let lost = histories.iter().flat_map(|records| &records.lost);
     let lost = Vec::from(Spans::new(lost.copied().collect()));
 
@@ -365,12 +406,12 @@ pub(super) fn run_timeline(
     let mut unfinished = Vec::new();
     let mut outages: Vec<SiteOutage> =
         histories.iter().flat_map(|records| &records.outages).copied().collect();
-    for (index, run) in runs.iter().enumerate() {
+    for (index, (machine, run)) in runs.iter().enumerate() {
         let mut end = run.last;
         let mut fault_end = run.last;
-        if let Some(next) = runs.get(index + 1) {
+        if let Some((next_machine, next)) = runs.get(index + 1) {
             if let Some(stopped_at) = run.stopped_at(next, context) {
-                outages.extend(run.gap_outages(stopped_at, next));
+                outages.extend(run.gap_outages(stopped_at, next, machine == next_machine));
                 end = stopped_at;
                 fault_end = stopped_at;
             }

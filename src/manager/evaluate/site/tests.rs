@@ -202,6 +202,7 @@ fn lost_records_are_not_an_outage() {
             "a whole run",
             |s| {
                 s.epoch += 1;
+                s.seq = 0;
                 s.lose(80).start(900, "b", 5);
             },
             "",

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use super::comments::Comments;
 use super::ledger::{Explanation, Ledger, UnobservedCause};
+use super::wording::LISTED_MIN_MS;
 use super::{ProbeCounts, ReportStats, TargetReport};
 use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::stale_after;
-use crate::manager::evaluate::site::{SiteCause, SiteTimeline};
+use crate::manager::evaluate::site::{SIGNIFICANT, SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::StateChange;
 use crate::manager::history::window::HistoryWindow;
 use crate::model::config::{MaintenancePeriod, Selection};
@@ -22,7 +23,7 @@ use crate::model::{Failure, Name, Wall};
 /// The maximum expected delay before a probe's result is recorded. An agent's results for a period
 /// are considered complete once it has delivered a record dated at least this long after the
 /// period's end.
-const STORED_WITHIN: Duration = Duration::from_secs(120);
+pub(super) const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,7 +92,12 @@ impl<'w> Accountant<'w> {
     /// and unobserved time.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
         let excluded = &self.past.scope.targets[target].excluded;
-        Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
+        Ledger::new(
+            existed,
+            excluded,
+            &self.changes(target, None),
+            &self.explanations(target, existed),
+        )
     }
 
     /// Adds a target's up, down, excluded and unobserved time within `periods` to `stats`.
@@ -146,7 +152,7 @@ impl<'w> Accountant<'w> {
 
     /// Returns the possible reasons why a target's state was unknown at times, the most certain
     /// first.
-    fn explanations(&self, target: &Name) -> Vec<Explanation> {
+    fn explanations(&self, target: &Name, existed: &Spans) -> Vec<Explanation> {
         let network_outages = self.site_outages(target, &[SiteCause::Lan, SiteCause::Line]);
         let outages_by_cause = [
             (UnobservedCause::Host, self.site_outages(target, &[SiteCause::Host])),
@@ -163,7 +169,8 @@ impl<'w> Accountant<'w> {
         }
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
-            explanation(UnobservedCause::Pending, self.undelivered(target), None),
+            explanation(UnobservedCause::Lost, self.never_delivered(target, existed), None),
+            explanation(UnobservedCause::Pending, self.undelivered(target, existed), None),
             // During an outage of unknown cause at the agent's location, a running agent reports
             // inconclusive results because it suspects its own network. Attribute that unobserved
             // time to the agent's internet connection (`UnobservedCause::Line`).
@@ -239,20 +246,79 @@ impl<'w> Accountant<'w> {
         Spans::new(assigned).without(&Spans::new(running))
     }
 
+    /// Returns the union of the `periods` of the target's agents, each widened by the target's margin
+    /// and limited to the time in which that agent was to probe it.
+    fn periods_of_agents(&self, target: &Name, periods: impl Fn(&Name) -> Vec<Span>) -> Spans {
+        let mut union = Vec::new();
+        for agent in self.past.agents_of(target) {
+            let periods = widened(&Spans::new(periods(agent)), self.margin(target));
+            if !periods.is_empty() {
+                union.extend(periods.intersection(&self.past.expected_from(target, agent)).iter());
+            }
+        }
+        Spans::new(union)
+    }
+
     /// Returns the periods whose records were deleted by the manager or lost by an agent.
     fn missing_history(&self, target: &Name) -> Spans {
-        let mut periods = Vec::new();
-        for agent in self.past.agents_of(target) {
-            let missing = widened(&self.past.missing_records(agent), self.margin(target));
-            periods.extend(missing.intersection(&self.past.expected_from(target, agent)).iter());
+        self.periods_of_agents(target, |agent| {
+            let mut periods = self.past.lost_records(agent);
+            periods.extend(self.past.deleted_records(agent));
+            periods
+        })
+    }
+
+    /// Returns the periods whose results can't arrive any more, because the agent's machine was
+    /// replaced or the agent was removed first.
+    fn never_delivered(&self, target: &Name, existed: &Spans) -> Spans {
+        self.periods_of_agents(target, |agent| {
+            let mut periods = self.past.handovers(agent);
+            if !self.is_in_fleet(agent) && !self.has_delivered(target, agent, existed) {
+                periods.push(Span {
+                    from: self.delivered_until(agent).unwrap_or_default(),
+                    ..Span::ALL
+                });
+            }
+            periods
+        })
+    }
+
+    /// Returns whether the target is unobserved during some of `periods` because results were lost.
+    pub fn has_lost_results(&self, target: &TargetReport, periods: &Spans) -> bool {
+        let label = &target.label;
+        let unobserved = Spans::new(target.ledger.unobserved().map(|(span, _)| span).collect());
+        let unobserved = unobserved.intersection(periods);
+        if unobserved.is_empty() {
+            return false;
         }
-        Spans::new(periods)
+        let lost = self.periods_of_agents(label, |agent| {
+            let mut lost = self.past.lost_records(agent);
+            lost.retain(|span| !self.is_power_cut(agent, *span));
+            lost
+        });
+        // Deleted records are no loss where the saved timeline stands in for them.
+        let saved = Spans::new(self.past.saved.saved_period(label).into_iter().collect());
+        let deleted =
+            self.periods_of_agents(label, |agent| Vec::from_iter(self.past.deleted_records(agent)));
+        [lost, deleted.without(&saved), self.never_delivered(label, &target.existed)]
+            .iter()
+            .any(|lost| lost.intersection(&unobserved).total_ms() >= LISTED_MIN_MS)
+    }
+
+    /// Returns whether the agent's records in `lost` are just the last few before its host went off,
+    /// which it had no time to sync.
+    fn is_power_cut(&self, agent: &Name, lost: Span) -> bool {
+        self.sites[agent].outages.iter().any(|outage| {
+            outage.cause == SiteCause::Host
+                && lost.contains(outage.from)
+                && outage.from.since(lost.from) <= SIGNIFICANT
+        })
     }
 
     /// Returns the period for which the target's results are incomplete, because at least one of
     /// its agents has yet to deliver them.
-    fn undelivered(&self, target: &Name) -> Spans {
-        let pending = self.pending_agents(target);
+    fn undelivered(&self, target: &Name, existed: &Spans) -> Spans {
+        let pending = self.pending_agents(target, existed);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
         let period = from.map(|from| Span { from: from.before(self.margin(target)), ..Span::ALL });
         Spans::new(period.into_iter().collect())
@@ -260,42 +326,46 @@ impl<'w> Accountant<'w> {
 
     /// Returns the agents that may still deliver results for any of `targets`, sorted by name.
     pub fn all_pending_agents(&self, targets: &[TargetReport]) -> Vec<PendingAgent> {
-        let existing = targets.iter().filter(|target| !target.existed.is_empty());
-        let mut pending: Vec<_> =
-            existing.flat_map(|target| self.pending_agents(&target.label)).collect();
+        let pending =
+            targets.iter().flat_map(|target| self.pending_agents(&target.label, &target.existed));
+        let mut pending: Vec<_> = pending.collect();
         pending.sort_by(|a, b| a.name.cmp(&b.name));
         pending.dedup();
         pending
     }
 
-    /// Returns the agents that may still deliver results for the target within the report's period.
-    fn pending_agents(&self, target: &Name) -> Vec<PendingAgent> {
-        let window = self.past.scope.window;
+    /// Returns the agents that may still deliver results for the target within `periods`.
+    pub fn pending_agents(&self, target: &Name, periods: &Spans) -> Vec<PendingAgent> {
         let mut pending = Vec::new();
         for agent in self.past.agents_of(target) {
-            if !self.past.fleet.agents.iter().any(|fleet_agent| fleet_agent.name == *agent) {
-                continue;
-            }
-            let assigned = self.past.expected_from(target, agent);
-            let Some(last_assignment) =
-                assigned.iter().filter_map(|span| span.overlap(window)).next_back()
-            else {
-                continue;
-            };
-
-            // Records arrive in order, so the agent has delivered everything up to the time of its
-            // latest record. Use that time to decide whether its results are complete.
-            let delivered_until = self.sites[agent].running.last().map(|span| span.until);
-            let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
-            let is_complete = last_probe.max() >= Some(last_assignment.until)
-                || delivered_until >= Some(last_assignment.until.after(STORED_WITHIN))
-                || (last_assignment.until < window.until
-                    && delivered_until >= Some(last_assignment.until));
-            if !is_complete {
+            if self.is_in_fleet(agent) && !self.has_delivered(target, agent, periods) {
+                let delivered_until = self.delivered_until(agent);
                 pending.push(PendingAgent { name: agent.clone(), delivered_until });
             }
         }
         pending
+    }
+
+    fn is_in_fleet(&self, agent: &Name) -> bool {
+        self.past.fleet.agents.iter().any(|fleet_agent| fleet_agent.name == *agent)
+    }
+
+    /// Returns the time of the agent's latest record. Records arrive in order, so it has delivered
+    /// everything up to then.
+    fn delivered_until(&self, agent: &Name) -> Option<Wall> {
+        self.sites[agent].running.last().map(|span| span.until)
+    }
+
+    /// Returns whether `agent` has delivered all of its results for the target within `periods`,
+    /// which must lie within the report's period.
+    fn has_delivered(&self, target: &Name, agent: &Name, periods: &Spans) -> bool {
+        let assigned = self.past.expected_from(target, agent).intersection(periods);
+        let Some(Span { until, .. }) = assigned.iter().next_back() else { return true };
+        let delivered_until = self.delivered_until(agent);
+        let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
+        last_probe.max() >= Some(until)
+            || delivered_until >= Some(until.after(STORED_WITHIN))
+            || (until < self.past.scope.window.until && delivered_until >= Some(until))
     }
 
     /// Returns the periods in which a target in `targets` was up overall, but down as seen by one

@@ -89,7 +89,7 @@ impl Report {
             deleted: Vec::new(),
             partial_outages: Vec::new(),
             maintenance: self.maintenance,
-            has_missing_results: self.has_missing_results,
+            revisions: self.revisions,
             pending: Vec::new(),
         }
     }

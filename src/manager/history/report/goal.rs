@@ -68,7 +68,8 @@ impl Report {
         let uptime = self.uptime_of(stats);
         let mut assessment = Assessment::new(row.part.goal?, uptime);
         let is_unobserved = uptime.1 == 0 && stats.time.unobserved_ms >= LISTED_MIN_MS;
-        if is_unobserved || !self.is_final() {
+        let is_incomplete = row.part.is_pending || row.part.has_lost_results;
+        if is_unobserved || is_incomplete || self.request.is_month_open() {
             assessment.verdict = Verdict::Undecided;
         }
         Some(assessment)

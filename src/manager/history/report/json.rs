@@ -35,7 +35,11 @@ impl Report {
                 .field("month", &self.request.month.map(|month| month.to_string()))
                 .field("customer", &self.request.customer)
                 .field("unobserved_rule", &self.request.unobserved)
-                .field("final", &self.is_final());
+                .field("final", &self.is_final())
+                .field("lost_results", &self.has_lost_results());
+            o.objects("revisions", &self.revisions, |o, revision| {
+                o.field("at", &revision.at).str("text", &self.describe_revision(revision));
+            });
             o.objects("pending", &self.pending, |o, agent| {
                 o.field("agent", &agent.name).or_null("delivered_until", agent.delivered_until);
             });

@@ -15,6 +15,7 @@ mod account;
 mod comments;
 mod csv;
 mod customer;
+mod finality;
 mod goal;
 mod html;
 mod json;
@@ -31,6 +32,7 @@ use std::time::Duration;
 
 use self::account::{Accountant, MaintenanceEntry, PartialOutage, PendingAgent, merge_maintenance};
 use self::customer::Audience;
+use self::finality::Revision;
 use self::ledger::{Ledger, TimeTotals};
 use self::part::TargetPart;
 use crate::base::error::Result;
@@ -196,8 +198,8 @@ pub struct Report {
     partial_outages: Vec<PartialOutage>,
     /// The occurrences of maintenance windows, oldest first.
     maintenance: Vec<MaintenanceEntry>,
-    /// Whether any agent may still deliver results for the period.
-    has_missing_results: bool,
+    /// The edits that changed the period after its end, oldest first.
+    revisions: Vec<Revision>,
     /// The agents that may still deliver results, sorted by name. Agents that are hidden from the
     /// report's reader are omitted.
     pending: Vec<PendingAgent>,
@@ -257,7 +259,6 @@ pub(crate) fn build(
     let mut deleted = history.deleted();
     deleted.retain(|(agent, _)| selection.has_agent(agent) || agents.contains(agent));
     let mut pending = accountant.all_pending_agents(&targets);
-    let has_missing_results = !pending.is_empty();
     pending.retain(|agent| selection.has_agent(&agent.name) || agents.contains(&agent.name));
     let maintenance = targets.iter().flat_map(|target| accountant.maintenance(target));
     Ok(Report {
@@ -274,7 +275,7 @@ pub(crate) fn build(
         deleted,
         partial_outages: accountant.all_partial_outages(&targets),
         maintenance: merge_maintenance(maintenance.collect()),
-        has_missing_results,
+        revisions: finality::revisions(catalogue, window, selection, &targets),
         pending,
         targets,
     })

@@ -21,6 +21,9 @@ pub(super) struct TargetPart {
     pub stats: ReportStats,
     /// The goal that counts for the period, or `None` if the target has none or is exempt.
     pub goal: Option<Goal>,
+    /// Whether an agent may still deliver results for this part.
+    pub is_pending: bool,
+    pub has_lost_results: bool,
 }
 
 /// A part together with its target: one row of a table.
@@ -70,6 +73,8 @@ pub(super) fn split(
             (existed, stats)
         };
         parts.push(TargetPart {
+            is_pending: !accountant.pending_agents(&target.label, &existed).is_empty(),
+            has_lost_results: accountant.has_lost_results(target, &existed),
             group: group.cloned(),
             tags: known.tags_in(group, window.until.max(catalogue.started())).to_vec(),
             existed,

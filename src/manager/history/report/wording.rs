@@ -20,8 +20,6 @@ use crate::model::{Failure, Name, Wall};
 
 /// Maximum number of targets listed by name in one table row.
 const TARGETS_LISTED_MAX: usize = 6;
-/// Maximum number of agents listed by name in the note on missing results.
-const AGENTS_LISTED_MAX: usize = 20;
 /// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
 /// totals, and are listed in JSON.
 pub(super) const LISTED_MIN_MS: u64 = 1_000;
@@ -87,40 +85,9 @@ impl Report {
         facts
     }
 
-    /// Returns whether the period is over and all of its results have arrived.
-    pub(crate) fn is_final(&self) -> bool {
-        !self.has_missing_results && !self.request.is_month_open()
-    }
-
-    /// Returns a sentence that says whether the report is final or, if it may still change, why.
-    pub(crate) fn describe_finality(&self) -> String {
-        let mut reasons = Vec::new();
-        if self.request.is_month_open() {
-            reasons.push("the month is not over".to_string());
-        }
-        let mut agents = Vec::new();
-        for agent in &self.pending {
-            agents.push(match agent.delivered_until {
-                Some(at) => format!("{} (after {})", agent.name, self.local(at)),
-                None => agent.name.to_string(),
-            });
-        }
-        if !agents.is_empty() {
-            let agents = format_list(&agents, AGENTS_LISTED_MAX);
-            reasons.push(format!("results are still to be delivered by {agents}"));
-        } else if self.has_missing_results {
-            reasons.push("some results are still to be delivered".to_string());
-        }
-
-        if reasons.is_empty() {
-            return "Final: all results for this period have been delivered.".to_string();
-        }
-        format!("Not final: {}.", reasons.join(", and "))
-    }
-
     /// Returns the caveats that apply to the report's statistics, as unescaped sentences.
     pub(super) fn caveats(&self) -> Vec<String> {
-        let mut caveats = Vec::new();
+        let mut caveats = self.describe_revisions();
         if self.request.unobserved == UnobservedRule::Down {
             caveats.push("Unobserved time counts as downtime in this report.".to_string());
         }

@@ -118,7 +118,7 @@ impl Report {
         ]);
 
         let finality = self.describe_finality();
-        let class = if self.is_final() { "final" } else { "open" };
+        let class = if self.is_final() && !self.has_lost_results() { "final" } else { "open" };
         let mut notes = html!("<li class=\"{}\">{}</li>", class, finality);
         if self.targets.iter().any(|target| target.all.excluded_afterwards_ms > 0) {
             notes += html!(

@@ -130,6 +130,7 @@ fn unobserved_time_has_its_cause() {
         let expected: Vec<_> = expected.iter().map(|(cause, min)| (*cause, min * MINUTE)).collect();
         assert_eq!(causes, expected, "{middle}");
         assert!(report.is_final(), "{middle}");
+        assert_eq!(report.has_lost_results(), middle.contains('g'), "{middle}");
     }
 }
 
@@ -181,6 +182,89 @@ fn a_report_is_not_final_until_the_agent_has_delivered() {
     let report = report_on_script(&format!("uuuuuuuuuu{}u", "h".repeat(300)), 290);
     assert!(report.is_final());
     assert_eq!(report.unobserved_periods()[0].cause.as_str(), "host");
+}
+
+fn causes_of(target: &TargetReport) -> Vec<&'static str> {
+    target.unobserved_by_cause().into_keys().map(|cause| cause.as_str()).collect()
+}
+
+#[test]
+fn the_last_results_of_a_replaced_or_removed_agent_never_arrived() {
+    let from = ago(600 * MINUTE);
+    let [replaced_at, until] = [30, 40].map(|minutes| Wall(from.0 + minutes * MINUTE));
+    let data = tempfile::tempdir().unwrap();
+    write_script(data.path(), 7, "attic", from, "uuuuuuuuuu");
+    made::note(data.path());
+    let before = site_fleet(&["attic"], "");
+    let mut removed = Fleet::clone(&site_fleet(&["cellar"], ""));
+    removed.catalogue = removed.catalogue.updated(&before, from).updated(&removed, NOW);
+    let after_removal = report_on(data.path(), &Arc::new(removed), from, until);
+
+    write_script(data.path(), 8, "attic", replaced_at, "uuuuuuuuuuuuuuu");
+    made::note(data.path());
+    let after_replacement = report_on(data.path(), &before, Wall(from.0 + MINUTE), until);
+    assert!(after_replacement.sites[0].outages.iter().all(|of| of.cause.as_str() == "unknown"));
+    for report in [after_removal, after_replacement] {
+        let causes = causes_of(&report.targets[1]);
+        assert!(causes.contains(&"lost") && !causes.contains(&"host"), "{causes:?}");
+        assert!(report.is_final());
+        assert!(report.describe_finality().starts_with("Incomplete: "));
+    }
+}
+
+#[test]
+fn a_run_that_was_lost_whole_is_not_an_outage_of_the_agent() {
+    let from = ago(600 * MINUTE);
+    let minute = |count: u64| Wall(from.0 + count * MINUTE);
+    let data = tempfile::tempdir().unwrap();
+    // The second of four runs is lost, and the agent is stopped between the last two.
+    let script = format!("{0}a{0}a{0}aaaaaaaaaa{0}", "u".repeat(40));
+    write_script(data.path(), 7, "attic", from, &script);
+    let dir = history_dir(data.path(), Id(7));
+    for segment in &crate::manager::store::replay::epochs(&dir).unwrap()[1] {
+        std::fs::remove_file(dir.join(&segment.name)).unwrap();
+    }
+    epoch(data.path(), Id(7), 2, Epoch(7_002), 4_096).gap(84, GapReason::Deleted);
+    made::note(data.path());
+
+    let fleet = site_fleet(&["attic"], "");
+    for (since, until, expected) in [(50, 70, "history"), (110, 140, "agent"), (128, 140, "agent")]
+    {
+        let report = report_on(data.path(), &fleet, minute(since), minute(until));
+        assert_eq!(causes_of(&report.targets[1]), [expected], "{since}");
+        assert_eq!(report.has_lost_results(), expected == "history", "{since}");
+    }
+}
+
+#[test]
+fn the_unsynced_results_before_a_power_cut_do_not_make_a_report_incomplete() {
+    let data = tempfile::tempdir().unwrap();
+    called(data.path(), Id(7), "attic");
+    for (order, from, until) in [(1, 2_000, 700), (2, 300, 0)] {
+        let mut history = epoch(data.path(), Id(7), order, Epoch(order), ONE_SEGMENT);
+        history.put(ago(from * S), start());
+        history.put(ago(from * S), Body::Clock { boot: order.to_string(), up_ms: 5_000 });
+        history.put(ago(from * S), goes_on("web", TEN));
+        probe(&mut history, from, until, true);
+        if order == 1 {
+            history.gap(1, GapReason::Vanished);
+        }
+    }
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    assert!(causes_of(&report.targets[0]).contains(&"host"));
+    assert!(!report.has_lost_results());
+}
+
+#[test]
+fn a_rolling_period_is_not_called_not_final() {
+    let mut report = report_on_script("uuuuuuuuuuuuuuu", 0);
+    assert!(report.describe_finality().starts_with("Not final: "));
+    report.request.now = report.until;
+    assert_eq!(report.describe_finality(), "Based on the results delivered so far.");
+
+    let mut report = report_on_script("uuuuuuuuuuaaaaaaaaaa", 0);
+    report.request.now = report.until;
+    assert!(report.describe_finality().starts_with("Results are still to be delivered by attic"));
 }
 
 #[test]

@@ -91,6 +91,40 @@ fn a_moved_target_has_a_part_in_each_group() {
     assert_eq!(summary(data.path(), &fleet, Some("bolt")), bolt);
 }
 
+#[test]
+fn a_former_customers_report_does_not_wait_for_the_new_customers_agent() {
+    let data = tempfile::tempdir().unwrap();
+    probe_web(data.path(), 7, "attic", 2_000, (0, 0));
+    made::note(data.path());
+    let fleet = edited(&[(2_000, "web w:80 acme"), (800, "web w:80 bolt")]);
+    let is_final = ["acme", "bolt"].map(|group| {
+        let period = Span { from: SINCE, until: ago(500 * S) };
+        run_selected(data.path(), &fleet, period, &Selection::of_group(&made::name(group)))
+            .is_final()
+    });
+    assert_eq!(is_final, [true, false]);
+}
+
+#[test]
+fn a_pause_is_unobserved_and_ends_an_outage() {
+    let data = tempfile::tempdir().unwrap();
+    // The agent is cut off, so it keeps probing.
+    probe_web(data.path(), 7, "attic", 2_000, (700, 0));
+    let running = fleet_text("web w:80 acme");
+    let paused = running.replace(r#""group""#, r#""paused":true,"group""#);
+    let fleet = loaded(&[(2_000, running), (600, paused)]);
+    let mut report = run(data.path(), &fleet, SINCE, NOW).unwrap();
+    report.request.unobserved = UnobservedRule::Down;
+
+    let web = &report.targets[0];
+    let causes = Vec::from_iter(web.unobserved_by_cause());
+    assert_eq!(causes, [(ledger::UnobservedCause::Paused, 600 * S)]);
+    assert_eq!(web.all.observed(), Ratio(400 * S, 1_000 * S));
+    assert_eq!(report.uptime_of(&web.all), Ratio(300 * S, 1_000 * S));
+    assert_eq!(report.outages[0].until, Some(ago(600 * S)));
+    assert!(report.is_final());
+}
+
 /// Reports on `group` from 1,000 to 500 seconds ago, during which both agents were running.
 fn finished_report(fleet: &Fleet, group: &str) -> Report {
     let data = tempfile::tempdir().unwrap();
@@ -264,6 +298,52 @@ fn the_first_start_migrates_the_edits_and_keeps_their_file() {
             std::fs::remove_file(data.join("fleet.edits")).unwrap();
         }
     }
+}
+
+/// Loads `text` as the fleet file in `data`, `seconds` ago, with a manager that then stops.
+fn start_once(data: &Path, seconds: u64, text: &str) -> Arc<Fleet> {
+    let _time = time::start(1);
+    time::set_wall_at_zero(ago(seconds * S).0 as i64);
+    std::fs::write(data.join("fleet.json"), text).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+    core.load(&data.join("fleet.json")).unwrap();
+    core.fleet()
+}
+
+/// Like [`start_once`], but with the effect that release 0.3.0 has on the catalogue.
+fn start_previous_release(data: &Path, seconds: u64, text: &str) {
+    let [main, supplement] = ["fleet.catalogue", "fleet.supplement"].map(|name| data.join(name));
+    let untouched = std::fs::read(&supplement).unwrap();
+    let lines = std::fs::read_to_string(&main).unwrap();
+    std::fs::write(&main, lines.replace(r#","paused":true"#, "")).unwrap();
+    std::fs::remove_file(&supplement).unwrap();
+    start_once(data, seconds, text);
+    std::fs::write(&supplement, untouched).unwrap();
+}
+
+#[test]
+fn a_rollback_with_edits_leaves_the_same_report() {
+    let plain = fleet_text("web w:80 acme");
+    let with_goal = plain.replace(r#""name":"acme""#, r#""name":"acme","goal":99.5"#);
+    let paused = with_goal.replace(r#""group""#, r#""paused":true,"group""#);
+    let moved = fleet_text("www w:80 bolt");
+    let [straight, rolled_back] = [false, true].map(|rolls_back| {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        for (seconds, text) in [(2_000, &with_goal), (900, &paused), (800, &plain)] {
+            start_once(data, seconds, text);
+        }
+        if rolls_back {
+            start_previous_release(data, 400, &moved);
+        } else {
+            start_once(data, 400, &moved);
+        }
+        let fleet = start_once(data, 100, &moved);
+        probe_web(data, 7, "attic", 2_000, (700, 600));
+        run(data, &fleet, SINCE, NOW).unwrap().json()
+    });
+    assert_eq!(rolled_back, straight);
+    assert!(straight.contains(r#""cause":"paused""#) && straight.contains("0.995"), "{straight}");
 }
 
 #[test]

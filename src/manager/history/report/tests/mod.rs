@@ -2,6 +2,7 @@
 
 mod accounting;
 mod clocks;
+mod closed;
 mod customers;
 mod identity;
 mod list;

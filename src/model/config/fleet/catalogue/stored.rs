@@ -32,6 +32,10 @@ impl Change {
     fn storage(&self) -> Storage {
         let has_newer_keys = match self {
             Change::Terms(..) | Change::WindowTitle(..) => return Storage::Supplement,
+            // 0.3.0 can't parse the address of a link-local host.
+            Change::Target(_, state) if state.address.host.zoned().is_some() => {
+                return Storage::Supplement;
+            }
             Change::Target(_, state) => state.traits.has_newer_keys(),
             Change::Defaults(settings) => settings.needs_line.is_some(),
             Change::Agent(_, membership) => !membership.main_line.is_empty(),

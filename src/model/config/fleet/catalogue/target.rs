@@ -201,6 +201,12 @@ impl CatalogueTarget {
         self.version_at(at).group.as_ref()
     }
 
+    /// Like [`CatalogueTarget::group_at`], but ignores a first group that the target got later.
+    pub(crate) fn configured_group_at(&self, at: Wall) -> Option<&Name> {
+        let version = self.version_at(at);
+        version.state.traits.group.as_ref().and(version.group.as_ref())
+    }
+
     /// Returns the target's group membership over time, oldest first. Each item is a period and the
     /// group to which its results are attributed. Periods hidden by `remove --with-data` are
     /// omitted.

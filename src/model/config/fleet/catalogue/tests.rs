@@ -347,7 +347,9 @@ fn a_window_applies_to_the_targets_that_it_meant() {
         ([&moved[..], &[format!("a 1 group=h{h}")]].concat(), "a", vec![(2_000, 60_000, 3_000)]),
     ] {
         let catalogue = catalogue(&fleets.iter().map(String::as_str).collect::<Vec<_>>());
-        let periods = catalogue.occurrences(Span::ALL, 10).of(catalogue.get(&name(label)).unwrap());
+        let target = catalogue.get(&name(label)).unwrap();
+        let periods = catalogue.occurrences(Span::ALL, 10).of(target);
+        assert_eq!(catalogue.maintenance_of(target, Span::ALL, 10), periods);
         let found: Vec<_> =
             periods.iter().map(|of| (of.span.from.0, of.span.until.0, of.entered.0)).collect();
         assert_eq!(found, expected, "{fleets:?} {label}");

@@ -102,6 +102,25 @@ impl Catalogue {
         occurrences
     }
 
+    /// Like [`Catalogue::occurrences`] followed by [`Occurrences::of`], but cheaper for one target.
+    pub(crate) fn maintenance_of(
+        &self,
+        target: &CatalogueTarget,
+        period: Span,
+        limit: usize,
+    ) -> Vec<MaintenancePeriod> {
+        let mut occurrences = Occurrences::default();
+        for known in self.windows.values() {
+            let mut states = target.versions.iter().map(|version| &version.state);
+            let patterns = &known.window.targets;
+            if states.any(|state| any_matches(patterns, (&state.name, state.traits.group.as_ref())))
+            {
+                occurrences.add(known, period, limit, known.corrected_at.is_none());
+            }
+        }
+        occurrences.of(target)
+    }
+
     /// Returns the occurrences that [`Occurrences::revised_at`] needs for `period`. They include the
     /// retroactive effect that corrected windows once had.
     pub(super) fn occurrences_for_revisions(&self, period: Span) -> Occurrences<'_> {

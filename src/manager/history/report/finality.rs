@@ -1,0 +1,124 @@
+//! Says how far a report can be relied on: whether results are pending or lost, and which edits have
+//! revised its period.
+
+use std::collections::HashMap;
+
+use super::account::{PendingAgent, STORED_WITHIN};
+use super::{Report, TargetReport};
+use crate::base::text::format_list;
+use crate::model::config::{Catalogue, RevisionKind, Selection};
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
+
+/// Maximum number of agents listed by name in the note on missing results.
+const AGENTS_LISTED_MAX: usize = 20;
+
+/// An edit that changed the report's period after its end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Revision {
+    pub at: Wall,
+    kind: RevisionKind,
+    /// The affected targets, as far as they are in the report.
+    targets: Vec<Name>,
+}
+
+/// Returns the revisions of a report on `targets`, oldest first.
+pub(super) fn revisions(
+    catalogue: &Catalogue,
+    period: Span,
+    selection: &Selection,
+    targets: &[TargetReport],
+) -> Vec<Revision> {
+    let names: HashMap<&Name, &Name> =
+        targets.iter().map(|target| (&target.label, &target.name)).collect();
+    let mut revisions = Vec::new();
+    for ((at, kind), labels) in catalogue.revisions(period, selection) {
+        let targets = labels.into_iter().filter_map(|label| names.get(label).copied().cloned());
+        revisions.push(Revision { at, kind, targets: targets.collect() });
+    }
+    revisions
+}
+
+impl Report {
+    /// Returns whether the period is over and no more results are expected for it.
+    pub(crate) fn is_final(&self) -> bool {
+        !self.rows().any(|row| row.part.is_pending) && !self.request.is_month_open()
+    }
+
+    pub(crate) fn has_lost_results(&self) -> bool {
+        self.rows().any(|row| row.part.has_lost_results)
+    }
+
+    /// Returns one or two sentences that say whether the report is final or, if not, why.
+    pub(crate) fn describe_finality(&self) -> String {
+        let lost = if self.has_lost_results() { " Some results were lost." } else { "" };
+        if self.request.is_rolling() {
+            // The latest results are always on their way, so name only the agents that are behind.
+            let expected = Some(self.until.before(STORED_WITHIN));
+            let behind = self.pending.iter().filter(|agent| agent.delivered_until < expected);
+            return match self.list_pending(behind) {
+                Some(agents) => format!("Results are still to be delivered by {agents}.{lost}"),
+                None => format!("Based on the results delivered so far.{lost}"),
+            };
+        }
+
+        let mut reasons = Vec::new();
+        if self.request.is_month_open() {
+            reasons.push("the month is not over".to_string());
+        }
+        if let Some(agents) = self.list_pending(self.pending.iter()) {
+            reasons.push(format!("results are still to be delivered by {agents}"));
+        } else if self.rows().any(|row| row.part.is_pending) {
+            reasons.push("some results are still to be delivered".to_string());
+        }
+        if !reasons.is_empty() {
+            return format!("Not final: {}.{lost}", reasons.join(", and "));
+        }
+        if self.has_lost_results() {
+            return "Incomplete: some results for this period were lost.".to_string();
+        }
+        "Final: all results for this period have been delivered.".to_string()
+    }
+
+    fn list_pending<'r>(&self, pending: impl Iterator<Item = &'r PendingAgent>) -> Option<String> {
+        let mut agents = Vec::new();
+        for agent in pending {
+            agents.push(match agent.delivered_until {
+                Some(at) => format!("{} (after {})", agent.name, self.local(at)),
+                None => agent.name.to_string(),
+            });
+        }
+        (!agents.is_empty()).then(|| format_list(&agents, AGENTS_LISTED_MAX))
+    }
+
+    /// Returns a dated sentence for each revision.
+    pub(super) fn describe_revisions(&self) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for revision in &self.revisions {
+            let at = self.local(revision.at).date_and_minute();
+            sentences.push(format!("Revised on {at}. {}", self.describe_revision(revision)));
+        }
+        sentences
+    }
+
+    /// Describes a revision without naming anything that is not in the report.
+    pub(super) fn describe_revision(&self, revision: &Revision) -> String {
+        let targets = if revision.targets.is_empty() {
+            "a target that is not in this report".to_string()
+        } else {
+            self.list_targets(revision.targets.iter().map(Name::as_str))
+        };
+        match revision.kind {
+            RevisionKind::FirstGroup => {
+                format!("A first group was assigned to {targets}, and covers the earlier time too.")
+            }
+            RevisionKind::GroupRenamed => format!("The group of {targets} was renamed."),
+            RevisionKind::Merged => format!("An earlier history was joined to that of {targets}."),
+            RevisionKind::Forgotten => "The history of a former target was deleted.".to_string(),
+            RevisionKind::Maintenance => {
+                format!("Maintenance was entered or corrected for {targets}.")
+            }
+            RevisionKind::FirstGoal => format!("A goal was set for {targets}."),
+        }
+    }
+}
