@@ -273,4 +273,16 @@ mod tests {
         assert_eq!(brief_text("db=me:a@b@host:5432", ""), "…@host:5432");
         assert_eq!(brief_text("me@example.org", ""), "me@example.org");
     }
+
+    #[test]
+    fn delimiters_in_strings_and_nested_values_do_not_end_an_item() {
+        let items =
+            [r#""a,]}""#, r#""\"],""#, r#""\\""#, r#"{"]":[1,{"}":"["}],"b":2}"#, "-1e3 ", "[]"];
+        let text = format!("[ {} ]", items.join(","));
+        let found = parse(text.as_bytes()).unwrap().array().unwrap();
+        assert_eq!(found.len(), items.len());
+        for (value, item) in found.iter().zip(items) {
+            assert!(text[value.at..].starts_with(item), "{item}");
+        }
+    }
 }

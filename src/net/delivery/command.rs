@@ -120,7 +120,7 @@ pub fn variables(message: &Notification) -> Vec<(String, String)> {
     for name in PLACEHOLDERS.iter().filter(|name| **name != "json") {
         let value = value(message, name).unwrap_or_default();
         let value = text::truncate(&value, VARIABLE_BYTES_MAX).to_string();
-        variables.push((format!("TCPMON_{}", name.to_uppercase()), value));
+        variables.push((format!("TCPMON_{}", name.to_ascii_uppercase()), value));
     }
     variables
 }

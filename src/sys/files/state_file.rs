@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use super::{disk, exists, placeholder, read_bounded, read_prefix, replace, stamp};
 use crate::base::error::{Context, Result};
 use crate::base::json::{self, Field};
+use crate::base::memory;
 use crate::base::units::format_size;
 use crate::sys::log;
 
@@ -109,7 +110,9 @@ impl StateFile {
         if bytes.len() > self.bytes_max {
             return Ok(Some(Err(format!("larger than {}", format_size(self.bytes_max as u64)))));
         }
-        Ok(Some(parse(&bytes)))
+        let parsed = parse(&bytes);
+        memory::release(bytes);
+        Ok(Some(parsed))
     }
 
     /// Atomically replaces the file with `value`, serialized as one line of JSON.
