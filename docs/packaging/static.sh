@@ -32,7 +32,8 @@ esac
 # Outline repeated instruction sequences, which saves 17 KiB on x86-64. LLVM does this by default on ARM.
 compact="-C llvm-args=-enable-machine-outliner"
 # Addressing local variables through the frame pointer takes shorter instructions on x86-64, which saves 12 KiB more.
-case $target in x86_64-*) compact="$compact -C force-frame-pointers=yes" ;; esac
+# That works only in small stack frames, so don't inline functions that have a large one.
+case $target in x86_64-*) compact="$compact -C force-frame-pointers=yes -C llvm-args=-inline-max-stacksize=96" ;; esac
 small="-C force-unwind-tables=no -C link-arg=-Tdocs/packaging/static.ld"
 unstable=RUSTC_BOOTSTRAP=1 std="-Z build-std=std,panic_abort -Z build-std-features=optimize_for_size"
 if [ "${STD:-}" = rustup ] && rustup target add "$target" >&2; then

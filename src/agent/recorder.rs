@@ -57,7 +57,7 @@ struct LatestResult {
     /// new reason.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
-    tls: Option<(Box<Tls>, Mono)>,
+    tls: Option<Box<(Tls, Mono)>>,
 }
 
 #[derive(Default)]
@@ -164,10 +164,11 @@ impl Recorder {
         // Omit TLS details that are unchanged and were recorded recently, or that are incomplete.
         let table = &mut *table;
         let mut row = table.rows.get_mut(&target.name);
-        if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_ref()) {
+        if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_deref())
+        {
             let has_failed = !sample.ok();
             sample.tls.take_if(|tls| {
-                (tls == recorded && started.since(*recorded_at) < REPEAT_INTERVAL)
+                (**tls == *recorded && started.since(*recorded_at) < REPEAT_INTERVAL)
                     || (has_failed && tls.may_hide(recorded, sample.at))
             });
         }
@@ -194,7 +195,7 @@ impl Recorder {
             notable: seq,
             failure: sample.failure.map(Box::new),
             unsettled: if has_failed { UNSETTLED_RESULTS } else { 0 },
-            tls: sample.tls.map(|tls| (tls, started)).or(previous_tls),
+            tls: sample.tls.map(|tls| Box::new((*tls, started))).or(previous_tls),
         };
         let Some(previous) = row else {
             table.rows.insert(target.name.clone(), latest);
