@@ -41,14 +41,19 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
     let start = out.len();
     out.reserve(text.len() / 4 * 3);
     let padding = text.iter().rev().take_while(|letter| **letter == b'=').count();
-    for group in text[..text.len() - padding].chunks(4) {
-        let word =
-            group.iter().fold(0, |word, letter| word << 6 | u32::from(decode_sextet(*letter)));
-        let word = word << (6 * (4 - group.len()));
-        out.extend_from_slice(&word.to_be_bytes()[1..group.len()]);
+    let letters = &text[..text.len() - padding];
+    // This is a pass of its own, so that the compiler can vectorise it.
+    let mut sextets = Vec::with_capacity(text.len());
+    sextets.extend(letters.iter().map(|letter| decode_sextet(*letter)));
+    sextets.resize(letters.len().next_multiple_of(4), 0);
+    for group in sextets.chunks_exact(4) {
+        let word = group.iter().fold(0, |word, sextet| word << 6 | u32::from(*sextet));
+        out.extend_from_slice(&word.to_be_bytes()[1..]);
     }
+    out.truncate(start + letters.len() * 3 / 4);
     // Encoding the result again detects invalid characters, wrong padding and stray trailing bits.
-    let mut reencoded = Vec::with_capacity(text.len());
+    let mut reencoded = sextets;
+    reencoded.clear();
     base64_encode(&out[start..], &mut reencoded);
     let is_canonical = constant_time_eq(&reencoded, text);
     if !is_canonical {
