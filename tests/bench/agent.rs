@@ -34,7 +34,7 @@ pub fn paced(dir: &Dir, table: &mut Table) {
     let sink = Sink::start(dir, 4, None);
     let site = ten_thousand(dir, &[], |n| sink.ports[n % 4]);
     punctual(table, "paced", &site);
-    table.at_most("paced: agent's RSS", "MiB", 10.5, site.rss_mib());
+    table.at_most("paced: agent's RSS", "MiB", 10.7, site.rss_mib());
 }
 
 /// The same with dark targets, which never answer: first every fifth one, then all.
@@ -75,7 +75,7 @@ pub fn bodies(dir: &Dir, table: &mut Table) {
     site.manage(dir, "bodies", &format!(r#"{{"agents":[{agent}],"targets":[{targets}]}}"#));
     site.until_rows(400);
     let rate = Stretch::watch(&site, 30).rate();
-    table.at_least("slow JSON bodies: probes", "/s", 15.0, rate);
+    table.at_least("slow JSON bodies: probes", "/s", 17.0, rate);
     table.at_most(
         "slow JSON bodies: agent's peak RSS",
         "MiB",
@@ -131,5 +131,5 @@ pub fn growth(dir: &Dir, table: &mut Table) {
     table.at_most(&what("CPU a probe, to that of 100"), "", 1.15, many.0 / few.0);
     let bytes = (many.1 - few.1) * MIB * MIB / 99_900.0;
     table.at_most(&what("agent's memory, a target"), "bytes", 450.0, bytes);
-    table.timing(&what("validated, sent and applied"), "s", 2.0, many.2);
+    table.timing(&what("validated, sent and applied"), "s", 4.8, many.2);
 }

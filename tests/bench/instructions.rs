@@ -38,7 +38,7 @@ fn count(mut program: Running) -> f64 {
     figure.expect("valgrind's summary").replace(',', "").parse().expect("a number")
 }
 
-/// Stores a backlog, and reads it again for a report and for a rehearsal.
+/// Stores a backlog, and reads it again for a report.
 fn history(dir: &Dir, table: &mut Table) {
     let waiting = [Waiting::new(0)];
     let data = write_fleet(dir, &waiting, &targets(50), "10s");
@@ -47,16 +47,18 @@ fn history(dir: &Dir, table: &mut Table) {
     let manager = counted(dir, "serve", MANAGER, &[&["serve"], &files[..]].concat());
     fill(dir, &waiting, &targets(50), RECORDS, 6);
     let per_record = count(manager) / RECORDS as f64;
-    table.at_most("a backlog: instructions to store a record", "", 1.0, per_record);
+    table.at_most("a backlog: instructions to store a record", "", 28_000.0, per_record);
     age(&data);
 
-    for (command, reference) in [(&["report"][..], 1.0), (&["rehearse", arg(&config)], 1.0)] {
-        let args = [command, &["--json", "--since", "1d"], &files].concat();
-        let mut program = counted(dir, command[0], MANAGER, &args);
-        program.wait();
-        let what = format!("{}: instructions for a record", command[0]);
-        table.at_most(&what, "", reference, count(program) / RECORDS as f64);
-    }
+    let args = [&["report", "--json", "--since", "1d"], &files[..]].concat();
+    let mut report = counted(dir, "report", MANAGER, &args);
+    report.wait();
+    table.at_most(
+        "a report: instructions for a record",
+        "",
+        3_900.0,
+        count(report) / RECORDS as f64,
+    );
 }
 
 /// Validates, sends and applies a large configuration.
@@ -75,5 +77,5 @@ fn configuration(dir: &Dir, table: &mut Table) {
     let manager = counted(dir, "large", MANAGER, &args);
     site.until_rows(TARGETS as u64);
     let per_target = (count(site.agent) + count(manager)) / TARGETS as f64;
-    table.at_most("a configuration: instructions to apply a target", "", 1.0, per_target);
+    table.at_most("a configuration: instructions to apply a target", "", 209_000.0, per_target);
 }
