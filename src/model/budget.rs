@@ -5,9 +5,15 @@
 //! the rest with the others. While several classes wait for a resource, they get it in proportion
 //! to their weights, so that urgent work goes first and no class starves.
 
-/// The most threads and child processes that probes may use. It suffices for 10,000 unresponsive
-/// targets at the default interval and timeout.
-pub(crate) const TASKS_MAX: u32 = 4096;
+/// The most threads and child processes that probes may use.
+pub(crate) const TASKS_MAX: u32 = 8192;
+/// The most of them that the [`LINGERING`] classes may use together. It suffices for 10,000
+/// unresponsive targets at the default interval and timeout, and bounds the memory of their stacks.
+const LINGERING_TASKS_MAX: u32 = 3040;
+/// The number of tasks that one of those classes may use even if the others have reached that limit.
+const LINGERING_TASKS_MIN: u32 = 32;
+/// The classes whose probes tend to last until their timeout.
+const LINGERING: [Class; 3] = [Class::Confirming, Class::Slow, Class::Failing];
 /// The most memory that probes may use, including that of the kernel and of child processes.
 const MEMORY_KIB_MAX: u32 = 256 * 1024;
 /// The part of that memory that may hold large response bodies.
@@ -220,6 +226,13 @@ impl Ledger {
         }
         let capacity = self.capacity.of(resource);
         let wanted = used.saturating_add(amount);
+        let is_lingering = resource == Resource::Tasks && LINGERING.contains(&claim.class);
+        if is_lingering && wanted > LINGERING_TASKS_MIN {
+            let tasks = LINGERING.iter().map(|class| self.used[*class as usize].of(resource));
+            if tasks.sum::<u32>() + amount > LINGERING_TASKS_MAX {
+                return false;
+            }
+        }
         if wanted <= capacity * SHARES[own].guaranteed / PARTS {
             return true;
         }
@@ -270,11 +283,11 @@ mod tests {
     #[test]
     fn the_capacity_follows_the_limits_and_leaves_a_reserve() {
         for (descriptors, tasks, memory_mib, expected) in [
-            (None, None, None, [65_536, 4096, 262_144, 20_480]),
+            (None, None, None, [65_536, 8192, 262_144, 20_480]),
             (Some(1024), Some(4200), Some(256), [768, 3176, 131_072, 20_480]),
             (Some(16_384), Some(100), Some(32), [15_360, 68, 16_384, 8192]),
             (Some(16), Some(0), Some(0), [8, 0, 0, 0]),
-            (Some(u64::MAX), Some(u64::MAX), Some(1 << 40), [65_536, 4096, 262_144, 20_480]),
+            (Some(u64::MAX), Some(u64::MAX), Some(1 << 40), [65_536, 8192, 262_144, 20_480]),
         ] {
             let memory_bytes = memory_mib.map(|mib: u64| mib << 20);
             let limits = Limits { descriptors, tasks, memory_bytes };
@@ -320,6 +333,15 @@ mod tests {
         }
         assert_eq!(turns[..125], [0; 125]);
         assert_eq!(turns[126..], [1; 4]);
+    }
+
+    #[test]
+    fn lingering_probes_share_fewer_threads_than_the_machine_allows() {
+        let mut ledger = Ledger::new(Limits::default());
+        for (class, expected) in [(Class::Failing, 3040), (Class::Slow, 32), (Class::Quick, 4640)] {
+            let claim = Claim::new(class, Cost::THREAD);
+            assert_eq!(std::iter::from_fn(|| ledger.take(claim).ok()).count(), expected);
+        }
     }
 
     #[test]

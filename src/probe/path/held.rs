@@ -132,7 +132,8 @@ impl<T> PathMonitor<T> {
                 return Some(true);
             }
             // Only a target that has just stopped working can be the first sign of a blockade.
-            let standing = self.peers.targets[target].as_ref().and_then(|peer| peer.standing);
+            let standing =
+                self.peers.targets[target].as_ref().and_then(|peer| peer.standing.as_deref());
             let stopped_at = standing.and_then(|standing| standing.stopped_at);
             let stopped_at = stopped_at.map(|at| at.max(self.line.recovered));
             let is_recent = stopped_at.is_some_and(|at| held.started.since(at) < HOLD_MAX);

@@ -372,7 +372,7 @@ impl<T> PathMonitor<T> {
             Standing { ip: address.ip, port, probed_at: started, stopped_at: None, failures: 0 };
         if response != Response::Answered || is_rejected {
             if is_measured && self.restarted_blocked_at.is_some() {
-                peer.standing.get_or_insert(standing);
+                peer.standing.get_or_insert_with(|| Box::new(standing));
             }
             if let Some(standing) = &mut peer.standing {
                 standing.probed_at = started;
@@ -385,7 +385,8 @@ impl<T> PathMonitor<T> {
         if !is_measured {
             return;
         }
-        let has_returned = peer.standing.replace(standing).is_some_and(|old| old.failures > 0);
+        let known = peer.standing.get_or_insert_with(|| Box::new(standing));
+        let has_returned = std::mem::replace(&mut **known, standing).failures > 0;
         if !is_web_port(port) {
             self.record_proof(started, now);
         } else if has_returned && self.is_blocked {

@@ -63,8 +63,9 @@ pub(super) struct TargetPeer {
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
     /// the agent's own network.
     pub counted: u32,
-    /// `None` unless the target has worked at a public address.
-    pub standing: Option<Standing>,
+    /// `None` unless the target has worked at a public address. It is boxed, because most
+    /// targets of a large fleet are private.
+    pub standing: Option<Box<Standing>>,
 }
 
 /// Whether a public target that has worked still does.
@@ -207,7 +208,7 @@ impl Peers {
     /// Returns the index and standing of each target that has worked at a public address.
     pub fn standings(&self) -> impl Iterator<Item = (usize, Standing)> {
         let targets = self.targets.iter().enumerate();
-        targets.filter_map(|(index, target)| Some((index, target.as_ref()?.standing?)))
+        targets.filter_map(|(index, target)| Some((index, *target.as_ref()?.standing.as_deref()?)))
     }
 
     /// Returns the public addresses of managers and remote agents, with the time of the last message
