@@ -84,7 +84,7 @@ pub(super) fn describe_change(
             let zone = zone_of(board, SubjectIndex::Certificate(target));
             let status =
                 board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
-            format!("certificate of {name} {}", status.unwrap_or_default())
+            format!("certificate of {name} {}", status.as_deref().unwrap_or("is no longer used"))
         }
         Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
             format!("{name} up, but {}", describe_partial_outage(&board.rows, target, audience))

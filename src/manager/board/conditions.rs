@@ -24,8 +24,9 @@ pub trait AlertSource {
     /// the subject is muted or its condition is unknown. A paused target is [`Condition::Gone`], like
     /// a removed one, so that its incidents are closed without a recovery.
     fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
-    /// Returns the condition that [`AlertSource::fact`] withholds because the subject is muted.
-    fn muted_fact(&self, _subject: &Subject) -> Option<TimedCondition> {
+    /// Returns a condition for which [`AlertSource::fact`] has `None`, but which may still close an
+    /// incident: that of a muted subject, or of a certificate that is no longer used.
+    fn withheld_fact(&self, _subject: &Subject) -> Option<TimedCondition> {
         None
     }
     /// Returns whether the subject is a target that is currently responding.
@@ -115,6 +116,13 @@ impl BoardView<'_> {
         }
     }
 
+    fn works_without_tls(&self, target: TargetNo) -> bool {
+        let rows = &self.board.rows;
+        rows.certificate(target).is_none()
+            && !rows.target_config(target).script.has_tls()
+            && rows.is_responding(target) == Some(true)
+    }
+
     /// Returns an agent's last announced condition, or `None` if the agent is muted or the
     /// condition is unconfirmed.
     ///
@@ -190,9 +198,12 @@ impl AlertSource for BoardView<'_> {
         }
     }
 
-    fn muted_fact(&self, subject: &Subject) -> Option<TimedCondition> {
+    fn withheld_fact(&self, subject: &Subject) -> Option<TimedCondition> {
         let agent = match self.board.find_subject(subject)? {
             SubjectIndex::Agent(agent) => &self.board.agents[agent],
+            SubjectIndex::Certificate(target) if self.works_without_tls(target) => {
+                return Some(Condition::Fine.since(self.now));
+            }
             target => return self.confirmed_condition(target),
         };
         agent.muted?;

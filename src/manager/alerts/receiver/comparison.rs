@@ -154,7 +154,7 @@ impl Comparison<'_> {
         if !self.concerns(subject) {
             return Some(Condition::Gone.since(now));
         }
-        self.as_reported(source, subject, source.muted_fact(subject)?).filter(|is| is.is_fine())
+        self.as_reported(source, subject, source.withheld_fact(subject)?).filter(|is| is.is_fine())
     }
 
     /// Translates the `current` condition of `subject` for [`Self::wanted_condition`].

@@ -5,21 +5,10 @@
 
 use std::collections::HashMap;
 
-use super::state::ReceiverState;
-use crate::base::json::object_fields;
+use super::state::{Opened, ReceiverState};
 use crate::model::Name;
 use crate::model::alert::{AlertEvent, AlertRule, Labels, Notification, Subject};
 use crate::model::config::Fleet;
-
-/// What a service was last sent about an incident.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Opened {
-    labels: Labels,
-    /// The text of the latest event, unless an earlier release sent it.
-    summary: Option<String>,
-}
-
-object_fields!(Opened: labels, summary);
 
 /// The groups and tags that a new incident gets.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

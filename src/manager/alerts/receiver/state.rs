@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::identities::Opened;
 use super::recipients::Recipients;
 use crate::base::json::object_fields;
 use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, Subject, TimedCondition,
+    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
+    TimedCondition,
 };
 use crate::model::config::{Catalogue, FORGOTTEN, Selection};
 use crate::model::{Name, Wall};
@@ -34,6 +34,16 @@ pub struct Notified {
     /// it.
     thread: Option<u64>,
 }
+
+/// What PagerDuty or Alertmanager was last sent about an incident.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Opened {
+    pub labels: Labels,
+    /// The text of the latest event, unless an earlier release sent it.
+    pub summary: Option<String>,
+}
+
+object_fields!(Opened: labels, summary);
 
 /// The part of a receiver's state that is saved to disk.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -67,6 +67,18 @@ fn a_certificate_for_another_name_is_announced_once() {
 }
 
 #[test]
+fn the_incident_of_a_certificate_ends_when_the_target_works_without_one() {
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    let subject = Subject::Certificate(name("web"));
+    shows(&mut play, 10, 99 * DAY, Some(Flaw::OtherName));
+    let withheld =
+        |play: &Play| BoardView { board: &play.board, now: at(60) }.withheld_fact(&subject);
+    assert_eq!(withheld(&play), Some(Condition::Certificate.since(at(10))));
+    play.rows(20, "a", "+ +");
+    assert_eq!(withheld(&play), Some(Condition::Fine.since(at(60))));
+}
+
+#[test]
 fn a_tls_version_that_the_agent_lacks_is_no_outage() {
     let mut play = Play::new(&["a"], &["web"], MAJORITY);
     play.rows(0, "a", "+ +");

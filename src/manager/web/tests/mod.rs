@@ -96,6 +96,24 @@ fn a_target_whose_certificate_ends_soon_counts_as_up() {
 }
 
 #[test]
+fn the_short_metrics_have_certificates_and_lost_agents() {
+    let metrics = page_of("", "/metrics/short", 10, &[None; 2], |board| {
+        let link =
+            LinkState { since: NOW, last_error: "refused".to_string(), ..LinkState::default() };
+        board.set_link(&"attic".parse().unwrap(), link, NOW);
+    });
+    let expiry = NOW.0 / S + 12 * 86_400 + 60;
+    for line in [
+        &format!("probe_ssl_earliest_cert_expiry{{target=\"t0\",agent=\"attic\"}} {expiry}"),
+        "tcpmon_target_cert_due{target=\"t0\",group=\"shop\"} 1",
+        "tcpmon_target_cut_off{target=\"t1\",group=\"shop\"} 1",
+    ] {
+        assert!(metrics.lines().any(|found| found == line), "{line}: {metrics}");
+    }
+    assert!(!metrics.contains("tcpmon_target_cert_due{target=\"t1\""));
+}
+
+#[test]
 fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
     let page = page_of("", "/", 10, &[None; 3], |board| {
         let fleet = r#"{"agents":[{"name":"attic","address":"127.0.0.1:1"},{"name":"far","address":"127.0.0.1:2"}],
