@@ -6,13 +6,12 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::terms::Terms;
 use crate::base::crypto::sha256;
 use crate::base::json::{self, Field, Member, Object, Value, read_member, text_fields};
 use crate::base::units::{Cidr, HostPort};
 use crate::model::config::Settings;
 use crate::model::maintenance::{Maintenance, Span, Zone};
-use crate::model::{DownWhen, Name, TargetGoal, Wall, Want, micros};
+use crate::model::{DownWhen, Goal, Name, TargetGoal, Wall, Want, micros};
 
 /// The permanent identifier of a target. Users never see it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -103,6 +102,21 @@ pub(super) struct Membership {
     /// fleet file. Such an agent doesn't probe the targets that are assigned to "all agents".
     pub is_implied: bool,
     pub main_line: Vec<Cidr>,
+}
+
+/// The zone and the goal that the fleet file gives a group, or the whole fleet.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Terms {
+    pub zone: Option<Zone>,
+    pub goal: Option<Goal>,
+}
+
+/// Zones are compared by name, because an update of the time zone database is not an edit.
+impl PartialEq for Terms {
+    fn eq(&self, other: &Terms) -> bool {
+        self.goal == other.goal
+            && self.zone.as_ref().map(Zone::name) == other.zone.as_ref().map(Zone::name)
+    }
 }
 
 /// What the catalogue records about a target.

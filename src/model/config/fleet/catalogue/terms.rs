@@ -5,27 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 
-use super::entry::Change;
+use super::entry::{Change, Terms};
 use super::target::CatalogueTarget;
 use super::{Catalogue, Dated, NEVER};
 use crate::base::time_zone::{Month, Zone};
 use crate::model::config::Fleet;
 use crate::model::{Goal, Name, TargetGoal, Wall};
-
-/// The zone and the goal that the fleet file gives a group, or the whole fleet.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Terms {
-    pub zone: Option<Zone>,
-    pub goal: Option<Goal>,
-}
-
-/// Zones are compared by name, because an update of the time zone database is not an edit.
-impl PartialEq for Terms {
-    fn eq(&self, other: &Terms) -> bool {
-        self.goal == other.goal
-            && self.zone.as_ref().map(Zone::name) == other.zone.as_ref().map(Zone::name)
-    }
-}
 
 /// The history of the terms of the fleet and of each group.
 #[derive(Debug, Clone, Default)]
