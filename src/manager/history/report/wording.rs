@@ -181,7 +181,8 @@ impl Report {
                 let overlaps = next.span.from < previous.span.until;
                 if overlaps {
                     previous.span.until = previous.span.until.max(next.span.until);
-                    previous.targets.append(&mut next.targets);
+                    // `append` would rebuild the whole set for each period.
+                    previous.targets.extend(&next.targets);
                 }
                 overlaps
             });
