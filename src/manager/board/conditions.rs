@@ -9,13 +9,14 @@ use super::Board;
 use super::blind_spots::{BlindSpot, Visibility};
 use super::change_text::describe_change;
 use super::rows::latest_result;
-use super::shared_agent::{VisibleTrouble, visible_trouble};
+use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
+use crate::model::wording::Problem;
 use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
@@ -149,6 +150,44 @@ impl BoardView<'_> {
             _ => true,
         };
         is_confirmed.then_some(announced)
+    }
+
+    /// Returns the page of the subject's target or site, or the status page if it has neither.
+    fn url_of(&self, subject: &Subject) -> Option<String> {
+        let root = self.board.page_url.as_ref()?;
+        let name = subject.name();
+        let is_site = subject.is_site() || matches!(subject, Subject::Coverage(_));
+        Some(if is_site && self.board.agents.find(name).is_some() {
+            format!("{root}site/{name}")
+        } else if self.board.find_subject(subject).and_then(SubjectIndex::target).is_some() {
+            format!("{root}target/{name}")
+        } else {
+            root.clone()
+        })
+    }
+
+    /// Returns which of its possible causes the new condition has, as far as `audience` may know.
+    fn problem(&self, change: &Change, audience: &Selection) -> Option<Problem> {
+        let Board { rows, agents, .. } = self.board;
+        match (self.board.find_subject(&change.subject)?, change.is.condition) {
+            (SubjectIndex::Agent(agent), Condition::Trouble) => {
+                visible_problem(agents, rows, agent, audience)
+            }
+            (SubjectIndex::Certificate(target), Condition::Certificate) => {
+                Some(match rows.certificate(target)? {
+                    certificate if certificate.until <= self.now => Problem::CertificateExpired,
+                    certificate if certificate.flaw.is_some() => Problem::CertificateInvalid,
+                    _ => Problem::CertificateExpiring,
+                })
+            }
+            (SubjectIndex::PartialOutage(target), Condition::Partly) => {
+                let is_reached = rows.agreeing(target, Condition::Down).is_empty();
+                let differs =
+                    self.board.targets[target].partial_outage.has_other_certificate(rows, target);
+                (is_reached && differs).then_some(Problem::CertificateDiffers)
+            }
+            _ => None,
+        }
     }
 
     /// Returns the target's status as seen by each agent, omitting agents that have reported
@@ -324,6 +363,8 @@ impl AlertSource for BoardView<'_> {
         let change = board.without_gaps(change);
         let text = describe_change(board, &change, audience, &board.titles, self.now);
         let mut event = AlertEvent::new(change, text);
+        event.url = self.url_of(&event.subject);
+        event.problem = self.problem(&event.change, audience);
         event.title = board.titles.of_subject(&event.subject, audience).map(str::to_string);
         if event.is.condition == Condition::Gone {
             event.is_paused = board.is_paused(&event.subject, audience);
@@ -466,6 +507,10 @@ mod tests {
                     _ => "cannot store results: disk full",
                 };
                 assert_eq!(event, format!("agent a {cause}"));
+                let change =
+                    Change::new(agent(), Condition::Fine.since(at(0)), expected.since(at(20)));
+                let event = BoardView { board: &play.board, now: at(second) }.event(change);
+                assert!(cause.starts_with(event.problem.unwrap().describe()), "{event:?}");
             }
         }
         let event = text(&play, &agent(), Condition::Trouble.since(at(20)), 50);
@@ -639,5 +684,26 @@ mod tests {
         let event = look.event(Change::new(web(), Condition::Fine.since(at(10)), is));
         let agents: Vec<&str> = event.agents.iter().map(|view| view.name.as_str()).collect();
         assert_eq!(agents, ["a", "b"]);
+    }
+
+    #[test]
+    fn an_event_links_to_its_target_or_site_if_there_is_one() {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        play.fleet.page.url = "https://example.org/status".parse().ok();
+        play.show(0);
+        for (subject, path) in [
+            (web(), "target/web"),
+            (Subject::Certificate(name("web")), "target/web"),
+            (agent(), "site/a"),
+            (Subject::Line(name("a")), "site/a"),
+            (Subject::Coverage(name("a")), "site/a"),
+            (Subject::Target(name("removed")), ""),
+            (Subject::Receiver(name("web")), ""),
+        ] {
+            let fine = Condition::Fine.since(at(1));
+            let event = BoardView { board: &play.board, now: at(1) }
+                .event(Change::new(subject, fine, fine));
+            assert_eq!(event.url, Some(format!("https://example.org/status/{path}")));
+        }
     }
 }

@@ -99,6 +99,8 @@ pub struct Board {
     results: ResultFlow,
     zones: Zones,
     titles: Titles,
+    /// The address of the status page, with a trailing slash.
+    page_url: Option<String>,
     catalogue: Arc<Catalogue>,
     /// The state that was saved before the manager restarted, until the first fleet is applied.
     saved_state: Option<SavedAnnouncements>,
@@ -166,6 +168,7 @@ impl Board {
 
         self.zones = Zones::new(fleet);
         self.titles = Titles::new(fleet);
+        self.page_url = fleet.page.link_to("");
         self.active_mutes = None;
         self.events.drop_forgotten(&catalogue);
         self.rows.set_fleet(fleet, &catalogue, rename, now);

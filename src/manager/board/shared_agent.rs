@@ -8,7 +8,9 @@
 use super::agents::{Agents, LinkState};
 use super::rows::Rows;
 use crate::base::units::Host;
+use crate::manager::evaluate::layout::AgentNo;
 use crate::model::config::Selection;
+use crate::model::wording::Problem;
 use crate::model::{Name, Target};
 
 /// How much an alert receiver may see of an agent's problems.
@@ -48,6 +50,23 @@ pub(super) fn visible_trouble(
         Some(problem) => VisibleTrouble::Restricted(problem),
         None => VisibleTrouble::Unaffected,
     }
+}
+
+/// Returns the most severe of an agent's problems that concerns the targets in `selection`.
+pub(super) fn visible_problem(
+    agents: &Agents,
+    rows: &Rows,
+    agent: AgentNo,
+    selection: &Selection,
+) -> Option<Problem> {
+    let link = agents[agent].link.as_ref()?;
+    if visible_trouble(agents, rows, &agents[agent].name, selection) == VisibleTrouble::All {
+        return link.problem();
+    }
+    let targets = rows.of_agent(agent).map(|row| &rows[row].target);
+    let selected: Vec<&Target> =
+        targets.filter(|target| selection.has_target(&target.name)).collect();
+    restrict_link(link, &selected, selection).problem()
 }
 
 /// Returns a copy of an agent's connection state (`link`), restricted to the problems that concern

@@ -54,7 +54,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     owner::run_as_owner(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;
         let rule = find_rule(&fleet, &args.positionals()[1])?;
-        let attempt = test_notification(rule, files::host_name("manager")).into();
+        let attempt = test_notification(&fleet, rule, files::host_name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
         Ok(describe_result(rule, result, start)?)
@@ -66,7 +66,7 @@ pub fn handle_test(core: &Arc<Core>, name: &str) -> Result<String> {
     core.reload_now()?;
     let fleet = core.fleet();
     let rule = find_rule(&fleet, name)?;
-    let attempt = Attempt::from(test_notification(rule, core.options.name.clone()));
+    let attempt = Attempt::from(test_notification(&fleet, rule, core.options.name.clone()));
     let start = clock::mono();
     let result = deliver(&core.resolver, rule, &attempt, &fleet.base);
     core.receivers.record_test(core, &attempt, &result);
@@ -109,12 +109,12 @@ fn describe_result(
     Ok(out)
 }
 
-fn test_notification(rule: &AlertRule, manager: Name) -> Notification {
+fn test_notification(fleet: &Fleet, rule: &AlertRule, manager: Name) -> Notification {
     let at = clock::wall();
     let target = Subject::Target("test".parse().expect("\"test\" is a valid name"));
     let change = Change::new(target, Condition::Down.since(at), Condition::Fine.since(at));
     let text = format!("alerts from {manager} reach {}; nothing is wrong", rule.name);
-    let events = vec![AlertEvent::new(change, text)];
+    let events = vec![AlertEvent { url: fleet.page.link_to(""), ..AlertEvent::new(change, text) }];
     let id = format!("{:016x}", clock::random());
     Notification { id, at, alert: rule.name.clone(), manager, test: true, events, listed_max: None }
 }

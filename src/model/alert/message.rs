@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::{AgentView, AlertEvent, Change, Condition, EventKind, Notification, PAUSED, Subject};
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
+use crate::model::wording::Problem;
 use crate::model::{Name, Wall, millis};
 
 /// Maximum number of names listed per state in a subject line.
@@ -72,7 +73,16 @@ impl Notification {
         for event in &self.events {
             let state = match event.subject {
                 _ if event.is_paused => PAUSED,
+                _ if event.problem.is_some() => event.problem.map_or("", Problem::describe),
+                Subject::Certificate(_) if event.is.is_fine() => "certificate is valid",
                 Subject::Certificate(_) => "certificate",
+                Subject::Receiver(_) if !event.is_recovery() => "reaches nobody",
+                Subject::Export(_) if !event.is_recovery() => "export disabled",
+                Subject::Receiver(_) | Subject::Export(_) | Subject::Agent(_)
+                    if event.was.condition == Condition::Trouble && event.is.is_fine() =>
+                {
+                    "works again"
+                }
                 Subject::Coverage(_) if event.is_recovery() => "monitoring again",
                 Subject::Coverage(_) => "cannot check targets",
                 Subject::FleetFile(_) if event.is_recovery() => "fleet file loaded",
@@ -114,6 +124,11 @@ impl Notification {
         lines.join("\n")
     }
 
+    /// Returns the page that the message links to, which is that of its most important event.
+    pub(crate) fn url(&self) -> Option<&str> {
+        self.events.first()?.url.as_deref()
+    }
+
     fn listed_events(&self) -> &[AlertEvent] {
         let count = self.listed_max.unwrap_or(usize::MAX).min(self.events.len());
         &self.events[..count]
@@ -145,6 +160,7 @@ impl Field for Notification {
                 .field("manager", &self.manager)
                 .field("subject", &self.subject())
                 .field("text", &self.text())
+                .field("url", &self.url().map(str::to_string))
                 .field("count", &(self.events.len() as u64))
                 .field("events", &self.listed_events().to_vec())
                 .field("test", &self.test.then_some(true));
@@ -189,6 +205,9 @@ impl Field for AlertEvent {
             agents: value.field("agents")?,
             title: value.field("title")?,
             is_paused: value.field::<String>("state")? == PAUSED,
+            // A later release may know more problems.
+            problem: value.field("problem").unwrap_or_default(),
+            url: value.field("url")?,
             labels: value.field("labels")?,
         })
     }
@@ -220,7 +239,9 @@ impl Field for AlertEvent {
                 .field("lasted_ms", &self.lasted().map(millis))
                 .field("uncounted_ms", &(self.uncounted_ms > 0).then_some(self.uncounted_ms))
                 .field("why", &self.why)
+                .field("problem", &self.problem)
                 .field("text", &self.text)
+                .field("url", &self.url)
                 .field("agents", &self.agents)
                 .field("labels", &self.labels);
         });
@@ -281,7 +302,16 @@ mod tests {
                 vec![down("db"), up("mail"), down("web"), pi],
                 "db, web down; mail up; pi uplink down",
             ),
-            (vec![certificate], "web certificate"),
+            (vec![certificate], "web certificate is valid"),
+            (
+                vec![agent("pi", "trouble", "connected", r#""problem":"spool","#)],
+                "pi cannot store results",
+            ),
+            (vec![agent("pi", "connected", "trouble", "")], "pi works again"),
+            (
+                vec![event("agent", ("receiver", "mail"), ("trouble", "good"), "")],
+                "mail reaches nobody",
+            ),
             (many, "a, b, c, d, e and 2 more down"),
         ] {
             assert_eq!(subject(&events), expected);

@@ -13,6 +13,7 @@ use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
 use crate::model::TargetAddress;
 use crate::model::maintenance::{Pattern, Span};
+use crate::model::wording::Problem;
 use crate::model::{FailureKind, Name, Wall};
 
 mod condition;
@@ -28,9 +29,9 @@ pub(crate) use quiet::QuietHours;
 
 /// The placeholder names that a webhook template may use. Those that describe an event refer to the
 /// first event in the message.
-pub const PLACEHOLDERS: [&str; 13] = [
+pub const PLACEHOLDERS: [&str; 14] = [
     "id", "alert", "manager", "subject", "text", "count", "kind", "target", "state", "was", "why",
-    "since", "json",
+    "since", "url", "json",
 ];
 
 /// The `state` of an event that closes an incident because its target was paused.
@@ -374,6 +375,10 @@ pub struct AlertEvent {
     pub(crate) title: Option<String>,
     /// Whether the target is [`Condition::Gone`] because it was paused, rather than removed.
     pub(crate) is_paused: bool,
+    /// What is wrong, if the condition can have several causes.
+    pub(crate) problem: Option<Problem>,
+    /// The page of the event's target or site, if the fleet has a `page.url`.
+    pub(crate) url: Option<String>,
     /// The identity of the event's incident, if the receiver [has incidents](AlertRule::has_incidents).
     pub(crate) labels: Option<Labels>,
 }
@@ -428,6 +433,8 @@ impl AlertEvent {
             agents: Vec::new(),
             title: None,
             is_paused: false,
+            problem: None,
+            url: None,
             labels: None,
         }
     }

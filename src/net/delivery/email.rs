@@ -41,7 +41,10 @@ pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[
     out += "Auto-Submitted: auto-generated\r\nX-Auto-Response-Suppress: All\r\n";
     out += "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n";
 
-    let body = message.text();
+    let mut body = message.text();
+    if let Some(url) = message.url() {
+        body += &format!("\n\n{url}");
+    }
     let is_plain = body.is_ascii() && body.lines().all(|line| line.len() <= LINE_LEN_MAX);
     let encoding = if is_plain { "7bit" } else { "quoted-printable" };
     out += &format!("Content-Transfer-Encoding: {encoding}\r\n\r\n");

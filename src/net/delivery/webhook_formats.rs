@@ -55,6 +55,9 @@ struct ChatFormat {
     line_separator: Option<&'static str>,
     /// The part of the JSON payload that follows the message text.
     suffix: &'static str,
+    /// The JSON before and after a link's URL, which then replaces `suffix`. Without it, the URL is
+    /// the last line of the text, and the service turns it into a link.
+    link_suffix: Option<[&'static str; 2]>,
 }
 
 /// Slack's message format. Slack may split a text longer than `len_max` into several messages (see
@@ -65,6 +68,7 @@ const SLACK: ChatFormat = ChatFormat {
     prefix: r#"{"text":"#,
     line_separator: None,
     suffix: r#","mrkdwn":false}"#,
+    link_suffix: None,
 };
 
 /// The message format of Discord's "Execute Webhook" endpoint. An empty `parse` list disables
@@ -75,6 +79,7 @@ const DISCORD: ChatFormat = ChatFormat {
     prefix: r#"{"content":"#,
     line_separator: None,
     suffix: r#","allowed_mentions":{"parse":[]},"flags":4}"#,
+    link_suffix: None,
 };
 
 /// The message format of Telegram's `sendMessage` method. It omits `parse_mode`, so that Telegram
@@ -85,6 +90,7 @@ const TELEGRAM: ChatFormat = ChatFormat {
     prefix: r#"{"text":"#,
     line_separator: None,
     suffix: r#","link_preview_options":{"is_disabled":true}}"#,
+    link_suffix: None,
 };
 
 /// The message format for Microsoft Teams: an Adaptive Card of at most 28 KB. The card's
@@ -96,6 +102,10 @@ const TEAMS: ChatFormat = ChatFormat {
     prefix: r#"{"type":"message","attachments":[{"contentType":"application/vnd.microsoft.card.adaptive","contentUrl":null,"content":{"$schema":"http://adaptivecards.io/schemas/adaptive-card.json","type":"AdaptiveCard","version":"1.2","body":[{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#,
     line_separator: Some(r#"}]},{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#),
     suffix: "}]}]}}]}",
+    link_suffix: Some([
+        r#"}]}],"actions":[{"type":"Action.OpenUrl","title":"Open in tcpmon","url":"#,
+        "}]}}]}",
+    ]),
 };
 
 /// An HTTP POST request to a webhook.
@@ -191,12 +201,20 @@ pub(super) fn title(message: &Notification) -> String {
 /// Builds a chat message with the title followed by one line per event.
 fn chat(message: &Notification, format: ChatFormat) -> String {
     let text = defuse_links(&format!("{}\n{}", title(message), message.text()));
-    let text = escape_and_truncate(&text, format.len_max, format.escape);
+    let (last_line, suffix) = match (message.url(), format.link_suffix) {
+        (None, _) => (String::new(), format.suffix.to_string()),
+        (Some(url), None) => (format!("\n{url}"), format.suffix.to_string()),
+        (Some(url), Some([before, after])) => {
+            (String::new(), format!("{before}{}{after}", json::quote(url)))
+        }
+    };
+    let len_max = format.len_max.saturating_sub(last_line.len()).max(1);
+    let text = escape_and_truncate(&text, len_max, format.escape) + &last_line;
     let quoted = match format.line_separator {
         Some(separator) => text.lines().map(json::quote).collect::<Vec<_>>().join(separator),
         None => json::quote(&text),
     };
-    format!("{}{quoted}{}", format.prefix, format.suffix)
+    format!("{}{quoted}{suffix}", format.prefix)
 }
 
 /// Escapes `text` and truncates it to `len_max` UTF-16 code units. This also satisfies services
@@ -301,6 +319,11 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
             .str("severity", severity)
             .str("timestamp", &timestamp(event.is.since));
         });
+        if let Some(url) = &event.url {
+            o.objects("links", [url], |o, url| {
+                o.str("href", url).str("text", "Open in tcpmon");
+            });
+        }
     })
 }
 
@@ -344,7 +367,8 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
             o.str("summary", &text::escape(&event.text));
         })
         .str("startsAt", &timestamp(starts_at))
-        .str("endsAt", &timestamp(ends_at));
+        .str("endsAt", &timestamp(ends_at))
+        .field("generatorURL", &event.url);
     })
 }
 
@@ -381,7 +405,8 @@ fn ntfy(message: &Notification, topic: &str) -> String {
             .str("title", text::truncate(&title, NTFY_TITLE_BYTES_MAX))
             .str("message", text::truncate(&defuse_links(&message.text()), NTFY_BYTES_MAX))
             .u64("priority", priority)
-            .field("tags", &vec![tag.to_string()]);
+            .field("tags", &vec![tag.to_string()])
+            .field("click", &message.url().map(str::to_string));
     })
 }
 
@@ -431,6 +456,7 @@ pub fn value<'m>(message: &'m Notification, name: &str) -> Option<Cow<'m, str>> 
         "was" => event.was.condition.display_name(&event.subject).into(),
         "why" => event.why.map_or("", |why| why.as_str()).into(),
         "since" => timestamp(event.is.since).into(),
+        "url" => message.url().unwrap_or_default().into(),
         "json" => message.json().into(),
         _ => return None,
     })
@@ -713,6 +739,30 @@ pub(super) mod tests {
             assert_eq!(post.content_type, JSON, "{file}");
             let is_shown = form != PayloadFormat::Json || documented().contains(&post.body);
             assert!(is_shown, "{file} is not what docs/reference/alerts.md shows");
+        }
+    }
+
+    #[test]
+    fn every_form_links_to_the_page_in_its_own_way() {
+        const URL: &str = "https://example.org/target/db_1";
+        let mut message = example();
+        message.events[0].url = Some(URL.to_string());
+        message.events[1].text = "x".repeat(5_000);
+        for (form, before, after) in [
+            (PayloadFormat::Json, r#""url":""#, r#"","count""#),
+            (PayloadFormat::Slack, r"…\n", "\""),
+            (PayloadFormat::Discord, r"…\n", "\""),
+            (template(r#"{"url":"{{url}}"}"#), r#""url":""#, "\""),
+            (PayloadFormat::Ntfy, r#""click":""#, "\""),
+            (PayloadFormat::Teams, r#"Action.OpenUrl","title":"Open in tcpmon","url":""#, "\""),
+            (PayloadFormat::Telegram, r"…\n", "\""),
+            (PayloadFormat::PagerDuty, r#""links":[{"href":""#, "\""),
+            (PayloadFormat::Alertmanager, r#""generatorURL":""#, "\""),
+        ] {
+            let webhook = "https://example.org/hook".parse().unwrap();
+            let body = build_requests(&message, &webhook, &form).remove(0).body;
+            assert!(body.contains(&format!("{before}{URL}{after}")), "{form:?}: {body}");
+            parse(body.as_bytes()).expect(&body);
         }
     }
 

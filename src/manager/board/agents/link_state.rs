@@ -9,6 +9,7 @@ use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
 use crate::model::config::Limitations;
 use crate::model::line::LineStatus;
+use crate::model::wording::Problem;
 use crate::model::{Epoch, Id, Name, PathState, Wall};
 
 /// Maximum tolerated clock skew, in milliseconds. A larger skew is displayed, and the agent's
@@ -94,19 +95,30 @@ impl LinkState {
 
     /// Describes each problem that prevents the agent from working properly, most severe first.
     pub fn problems(&self) -> impl Iterator<Item = String> {
+        self.described_problems().into_iter().map(|(_, text)| text)
+    }
+
+    /// Returns the kind of the first of the [`LinkState::problems`].
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        self.described_problems().first().map(|(problem, _)| *problem)
+    }
+
+    fn described_problems(&self) -> Vec<(Problem, String)> {
         let mut problems = Vec::new();
         if !self.spool_error.is_empty() {
-            problems.push(with_cause("cannot store results", &self.spool_error));
+            problems
+                .push((Problem::Spool, with_cause(Problem::Spool.describe(), &self.spool_error)));
         }
         if let Some(cause) = &self.unstored {
-            problems.push(format!("keeps its results {cause}"));
+            problems.push((Problem::History, format!("keeps its results {cause}")));
         }
         if let Some(cause) = &self.rejected {
-            problems.push(with_cause("rejected its configuration", cause));
+            problems.push((Problem::Rejected, with_cause(Problem::Rejected.describe(), cause)));
         }
-        problems.extend(self.describe_unresolved());
-        problems.extend(self.limitations.as_deref().and_then(Limitations::describe));
-        problems.into_iter()
+        problems.extend(self.describe_unresolved().map(|text| (Problem::Unresolved, text)));
+        let limitations = self.limitations.as_deref().and_then(Limitations::describe);
+        problems.extend(limitations.map(|text| (Problem::Outdated, text)));
+        problems
     }
 
     fn describe_unresolved(&self) -> Option<String> {

@@ -123,6 +123,13 @@ pub struct PageSettings {
     pub url: Option<HttpUrl>,
 }
 
+impl PageSettings {
+    /// Returns the address of the page at the relative `path`, or `None` without a `url`.
+    pub(crate) fn link_to(&self, path: &str) -> Option<String> {
+        Some(format!("{}/{path}", self.url.as_ref()?.to_string().trim_end_matches('/')))
+    }
+}
+
 impl Entry for PageSettings {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let expected = "text in quotes";
