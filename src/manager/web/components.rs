@@ -89,7 +89,7 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
     }
     parts.extend(remarks(status, &view.agents, view.now, &view.zone));
 
-    let notes = Html::text(parts.join(", "));
+    let notes = Html::text(parts.join(" · "));
     let is_warning = class(status) == StateClass::Up && !notes.is_empty();
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
@@ -248,18 +248,22 @@ impl<'v> Table<'v> {
         matches!(self.scale, Scale::Recent(_))
     }
 
+    /// Returns the heading of the bars, which is `usual` unless the history is short.
+    pub fn describe_scale(&self, usual: Html) -> Html {
+        let Scale::Recent(length) = self.scale else { return usual };
+        let total = format_elapsed(length * self.scale.size().1 as u32);
+        html!("<i>last {}, </i>{} per bar", total, format_elapsed(length))
+    }
+
     /// Formats the column headings. `first` is the heading of the name column, and `bars` is the
-    /// heading of the uptime bars unless the history is short.
-    pub fn column_headings(&self, first: Html, mut bars: Html) -> Html {
+    /// heading of the uptime bars.
+    pub fn column_headings(&self, first: Html, bars: Html) -> Html {
         let window = format_window(30, self.age);
         let mut day_heading = "uptime 24 h";
-        let mut month_heading = Html::text(&window);
-        if let Scale::Recent(length) = self.scale {
+        let mut month_heading = html!("<em>uptime </em>{}", window);
+        if self.has_short_history() {
             day_heading = "";
-            month_heading =
-                html!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
-            let total = format_elapsed(length * self.scale.size().1 as u32);
-            bars = html!("<i>last {}, </i>{} per bar", total, format_elapsed(length));
+            month_heading = html!("uptime {}", if self.age.is_zero() { "" } else { &window });
         }
         html!(
             "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{}</span><span>{}</span><p><span>{}</span><span>now</span></p></div>",
@@ -278,16 +282,12 @@ impl<'v> Table<'v> {
         [day, format_uptime(&summary.month)]
     }
 
-    /// Draws the combined uptime bars of several targets, or nothing if there is too little
-    /// history.
+    /// Draws the combined uptime bars of several targets.
     pub fn combined_strip<'n>(
         &self,
         summary: &UptimeSummary,
         targets: impl Iterator<Item = &'n Name>,
     ) -> Html {
-        if self.has_short_history() {
-            return Html::default();
-        }
         let mut totals = vec![Bar::default(); self.scale.size().1];
         for target in targets {
             for (total, bar) in totals.iter_mut().zip(self.view.bars(target, None, self.scale)) {

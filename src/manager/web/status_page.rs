@@ -294,6 +294,8 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
             let class = if agent.is_lost { StateClass::Unreachable } else { StateClass::Slow };
             let link = site_link(&agent.name, "", problem.sentence(agent.name.as_str()));
             out += html!("<p class=\"i {}\">{} {}</p>", class, link, facts);
+        } else if problem == SiteProblem::Away {
+            out += html!("<p>No contact with its agent {}</p>", facts);
         } else if !facts.is_empty() {
             out += html!("<p class=\"b\">{}</p>", facts);
         }
@@ -463,7 +465,7 @@ fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> Html {
     );
     let [hours, days] = [Series::Hours, Series::Days]
         .map(|unit| query.link(1, unit, html!("<i>{} </i>{}s", unit.size().1, unit)));
-    let headings = table.column_headings(form, html!("{} · {}", hours, days));
+    let headings = table.column_headings(form, table.describe_scale(html!("{} · {}", hours, days)));
 
     let description = describe_filter(query, match_count, table.view.targets.len());
     html!("<p id=\"f\" aria-live=\"polite\">{}</p>{}", description, headings)

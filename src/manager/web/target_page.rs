@@ -26,6 +26,8 @@ use crate::model::wording::RunResult;
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
+/// Less time than this without results may only be the delay of the stored history.
+const UNCOUNTED_MIN: Duration = Duration::from_secs(60);
 
 /// Renders the page of the target called `name`.
 ///
@@ -129,9 +131,12 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         }
         let title = format!("{prefix}{window}");
         previous_window = window;
-        uptime_tile(view, status.name, &title, days)
+        uptime_tile(view, status.name, &title, days, age)
     });
 
+    if status.state == State::Stale && status.address.kind.measures_latency() {
+        return [day, week, month, Html::default(), Html::default()];
+    }
     if !status.address.kind.measures_latency() {
         let [last, next] = run_tiles(view, status);
         return [day, week, month, last, next];
@@ -167,8 +172,9 @@ fn run_tiles(view: &View, status: &TargetStatus<'_>) -> [Html; 2] {
 }
 
 /// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
-/// no downtime, the note gives the share of failed probes instead.
-fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> Html {
+/// no downtime, the note gives the time that the figure leaves out if that is a tenth or more, and
+/// otherwise the share of failed probes.
+fn uptime_tile(view: &View, target: &Name, title: &str, days: u32, age: Duration) -> Html {
     let uptime = view.uptime(target, None, days);
 
     let (series, bar_count) =
@@ -178,7 +184,12 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> Html {
         probes.add(bar);
     }
 
+    let window = age.min(HOUR * 24 * days);
+    let uncounted = window.saturating_sub(Duration::from_millis(uptime.known_ms));
     let note = match (uptime.down_ms, probes.answered().missing()) {
+        (0, _) if uncounted >= (window / 10).max(UNCOUNTED_MIN) => {
+            format!("{} not counted", format_elapsed(uncounted))
+        }
         (0, None | Some(0)) => String::new(),
         (0, Some(failed)) => format!("{}% failed", percent(failed)),
         (down_ms, _) => format!("{} down", format_elapsed(Duration::from_millis(down_ms))),
@@ -202,7 +213,12 @@ fn add_agent_table(
     uptime: &UptimeSummary,
 ) {
     let table = Table::new(view, Series::Hours, uptime);
-    page.html += table.column_headings(html!("<h2>Seen from</h2>"), html!("<i>90 </i>hours"));
+    let bars = if view.runs(status).is_some() {
+        html!("a bar for each run")
+    } else {
+        table.describe_scale(html!("<i>90 </i>hours"))
+    };
+    page.html += table.column_headings(html!("<h2>Seen from</h2>"), bars);
     page.html += html!("<div class=\"card\">");
     page.html += Html::literal(TABLE_HEAD);
     for (index, row) in status.rows.iter().enumerate() {

@@ -27,6 +27,8 @@ const HOME: [&str; 11] = [
 enum Situation {
     Well,
     Outage,
+    /// Only the first site sees the outage.
+    Partial,
     /// The first site has been disconnected for half of the time.
     Away,
     /// The first site was disconnected for hours, and has just delivered its results.
@@ -200,7 +202,9 @@ impl Scene {
                         interval: Duration::from_secs(STEP),
                         resumed: false,
                     }));
-                    bodies.extend(records(situation, target, left));
+                    let is_cut_off = situation == Situation::Partial && *id == 1;
+                    let seen = if is_cut_off { Situation::Outage } else { situation };
+                    bodies.extend(records(seen, target, left));
                 }
                 bodies.push(line(LineEvidence::Quality(quality)));
                 backlog.extend(bodies.into_iter().map(|body| (now, body)));
@@ -346,6 +350,19 @@ fn a_muted_target_folds_nothing() {
     let page = Scene::new(home, 72, Situation::Muted).page("/");
     assert_has(&page, &["13 targets are up", "1 muted"]);
     assert!(!page.contains("<details"), "{page}");
+}
+
+#[test]
+fn a_partial_outage_invents_no_certificate() {
+    let _time = time::start(1);
+    let fleet = || {
+        company()
+            .replace("Bakeries", "Partial")
+            .replace(r#""script":"https""#, r#""down_when":"all""#)
+    };
+    let page = Scene::new(fleet, 1, Situation::Partial).page("/target/wiki");
+    assert_has(&page, &["wiki is up", "down from pi-01"]);
+    assert!(!page.contains("certificate"), "{page}");
 }
 
 #[test]
