@@ -216,7 +216,7 @@ fn the_page_shows_current_states_and_live_changes() {
     // The list of outages follows the history, so it may come later than the state.
     let target = until("the outage is listed", || {
         let page = get(http, "/target/t1?range=1h");
-        page.body.contains("still down, refused, seen from attic").then_some(page)
+        page.body.contains("<span>still down, refused</span>").then_some(page)
     });
     target
         .status(200)

@@ -255,9 +255,9 @@ impl<'v> Table<'v> {
         html!("<i>last {}, </i>{} per bar", total, format_elapsed(length))
     }
 
-    /// Formats the column headings. `first` is the heading of the name column, and `bars` is the
+    /// Adds the column headings. `first` is the heading of the name column, and `bars` is the
     /// heading of the uptime bars.
-    pub fn column_headings(&self, first: Html, bars: Html) -> Html {
+    pub fn add_column_headings(&self, page: &mut Page, first: Html, bars: Html) {
         let window = format_window(30, self.age);
         let mut day_heading = "uptime 24 h";
         let mut month_heading = html!("<em>uptime </em>{}", window);
@@ -265,13 +265,15 @@ impl<'v> Table<'v> {
             day_heading = "";
             month_heading = html!("uptime {}", if self.age.is_zero() { "" } else { &window });
         }
-        html!(
-            "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{}</span><span>{}</span><p><span>{}</span><span>now</span></p></div>",
-            first,
-            day_heading,
-            month_heading,
-            bars
-        )
+        page.html += html!(
+            "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span>",
+            first
+        );
+        // These change together with the rows as the history grows.
+        page.add_live_element("hd", "", "span", &[("span", Html::text(day_heading))]);
+        page.add_live_element("hm", "", "span", &[("span", month_heading)]);
+        page.add_live_element("hb", "", "p", &[("span", bars), ("span", html!("now"))]);
+        page.html += html!("</div>");
     }
 
     /// Formats the uptime cells for the last day and the last month. The day's cell stays empty

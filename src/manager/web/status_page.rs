@@ -434,7 +434,7 @@ fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let view = table.view;
     let mut matching =
         sort_by_group(view.targets.iter().filter(|target| query.matches(view, target)));
-    page.html += filter_bar(query, table, matching.len());
+    add_filter_bar(page, query, table, matching.len());
 
     // Put every target that needs attention on the first page.
     matching.sort_by_key(|target| !needs_attention(&target.overall));
@@ -454,8 +454,8 @@ fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     page.html += pagination(query, page_count);
 }
 
-/// Formats the search form, the column headings and a description of any active filter.
-fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> Html {
+/// Adds the search form, the column headings and a description of any active filter.
+fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count: usize) {
     // Enable client-side filtering only if this page lists every target.
     let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
     let form = html!(
@@ -465,10 +465,10 @@ fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> Html {
     );
     let [hours, days] = [Series::Hours, Series::Days]
         .map(|unit| query.link(1, unit, html!("<i>{} </i>{}s", unit.size().1, unit)));
-    let headings = table.column_headings(form, table.describe_scale(html!("{} · {}", hours, days)));
 
     let description = describe_filter(query, match_count, table.view.targets.len());
-    html!("<p id=\"f\" aria-live=\"polite\">{}</p>{}", description, headings)
+    page.html += html!("<p id=\"f\" aria-live=\"polite\">{}</p>", description);
+    table.add_column_headings(page, form, table.describe_scale(html!("{} · {}", hours, days)));
 }
 
 /// Describes the active filter and how many targets match it. Empty if there is no filter.

@@ -20,7 +20,7 @@ const WIDTH: usize = 360;
 const RECENT_BARS: usize = 30;
 /// The lengths of such a bar in seconds. Beyond the last one, the history fills half of the hourly
 /// bars.
-const RECENT_BAR_SECONDS: [u64; 7] = [10, 60, 240, 720, 1_440, 2_880, 5_400];
+const RECENT_BAR_SECONDS: [u64; 9] = [10, 30, 60, 120, 240, 720, 1_440, 2_880, 5_400];
 /// The distance between the bars of runs, in pixels.
 const RUN_PITCH: usize = 10;
 /// How far the stored history may be behind the live state.
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn the_scale_grows_with_the_history() {
-        for (minutes, bar_s) in [(0, 10), (5, 60), (600, 1_440), (2_699, 5_400), (2_700, 3_600)] {
+        for (minutes, bar_s) in [(0, 10), (5, 30), (600, 1_440), (2_699, 5_400), (2_700, 3_600)] {
             let scale = Scale::new(Duration::from_secs(minutes * 60), Series::Hours);
             assert_eq!(scale.size().0, bar_s * 1_000, "{minutes}");
         }

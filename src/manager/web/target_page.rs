@@ -218,7 +218,7 @@ fn add_agent_table(
     } else {
         table.describe_scale(html!("<i>90 </i>hours"))
     };
-    page.html += table.column_headings(html!("<h2>Seen from</h2>"), bars);
+    table.add_column_headings(page, html!("<h2>Seen from</h2>"), bars);
     page.html += html!("<div class=\"card\">");
     page.html += Html::literal(TABLE_HEAD);
     for (index, row) in status.rows.iter().enumerate() {

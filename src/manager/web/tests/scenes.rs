@@ -311,6 +311,7 @@ fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
     let scene = Scene::new(home, 20, Situation::Away);
     let page = scene.page("/");
     assert_eq!(page.matches("is away").count(), 1, "{page}");
+    assert_has(part(&page, "id=\"hb\"", "</p>"), &["48 min per bar"]);
     let row = part(&page, "id=\"t-nas\"", "</tr>");
     let (x, width) =
         part(row, "class=\"x\"", "\"/>").rsplit_once('M').unwrap().1.split_once(" 10h").unwrap();
