@@ -130,7 +130,7 @@ fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
         board.settle(NOW, &Muted::never());
     });
     let heading = "<title>All 3 targets are up, but not from every location";
-    for text in [heading, "class=\"v slow\"", ", down from far</b>"] {
+    for text in [heading, "class=\"v slow\"", " · down from far</b>"] {
         assert!(page.contains(text), "{text}: {page}");
     }
 }
