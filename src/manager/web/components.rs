@@ -62,6 +62,9 @@ pub fn describe_cause(outage: &Outage) -> Option<String> {
 fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     match status.muted {
         Some(Cause::Maintenance) => return element("b", "Maintenance"),
+        Some(Cause::Silence) if status.state == State::Down => {
+            return html!("<b>{}, silenced</b>", Status::Down.label());
+        }
         Some(Cause::Silence) => return element("b", "Silenced"),
         Some(Cause::Paused) | None => {}
     }

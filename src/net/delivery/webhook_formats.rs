@@ -830,8 +830,10 @@ pub(super) mod tests {
 
     #[test]
     fn every_placeholder_has_a_value() {
+        let mut message = example();
+        message.events[0].url = Some("https://example.org/".to_string());
         for name in PLACEHOLDERS {
-            assert!(value(&example(), name).is_some_and(|v| !v.is_empty()), "{name}");
+            assert!(value(&message, name).is_some_and(|v| !v.is_empty()), "{name}");
         }
         assert_eq!(value(&example(), "address"), None);
     }
