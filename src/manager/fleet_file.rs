@@ -233,9 +233,13 @@ pub(crate) fn revise<T>(
         let mut fleet = before.clone();
         let output = change(&mut fleet)?;
         // Compare the text, because an entry that was parsed again lacks its derived fields.
-        let text = fleet.to_json();
-        if fleet == before || text == before.to_json() {
+        let mut text = fleet.to_json();
+        let text_before = before.to_json();
+        if text == text_before {
             return Ok((output, None));
+        }
+        if let Some(original) = bytes.as_ref().filter(|bytes| **bytes != text_before.as_bytes()) {
+            text = fleet.to_json_as_written(original, &before);
         }
         if text.len() > FLEET_BYTES_MAX {
             let limit = format_size(FLEET_BYTES_MAX as u64);

@@ -86,10 +86,21 @@ fn list_row(fleet: &Fleet, number: usize, entry: &Selector, index: usize) -> [St
 
 /// Splits the positions of `rows` into pages. The keys that are set or common come first.
 pub(super) fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<usize>> {
-    let (first, rest): (Vec<usize>, Vec<usize>) = (0..rows.len()).partition(|index| {
-        let SettingRow { key, is_set, .. } = &rows[*index];
-        rows.len() <= PAGE_ROWS || *is_set || common_keys(section).contains(&key.as_str())
-    });
+    let mut first = Vec::new();
+    let mut rest = Vec::new();
+    // A common key must not push a key that is set off the first page.
+    let mut spare_rows = PAGE_ROWS.saturating_sub(rows.iter().filter(|row| row.is_set).count());
+    for (index, row) in rows.iter().enumerate() {
+        let is_common = rows.len() <= PAGE_ROWS || common_keys(section).contains(&row.key.as_str());
+        if row.is_set {
+            first.push(index);
+        } else if is_common && spare_rows > 0 {
+            spare_rows -= 1;
+            first.push(index);
+        } else {
+            rest.push(index);
+        }
+    }
     first.chunks(PAGE_ROWS).chain(rest.chunks(PAGE_ROWS)).map(<[usize]>::to_vec).collect()
 }
 

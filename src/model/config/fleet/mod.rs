@@ -148,6 +148,19 @@ pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     Ok(fleet)
 }
 
+/// Lays out the top-level keys of a fleet file and their JSON values.
+fn format_file(top_level: impl Iterator<Item = (&'static str, String)>) -> String {
+    let mut members = Vec::new();
+    for (name, json) in top_level {
+        let label = format!("  {:<11} ", format!("\"{name}\":"));
+        // Indent after every newline. This can't alter a string value, because newlines inside
+        // strings are escaped.
+        let indented_newline = format!("\n{:1$}", "", label.len() + 2);
+        members.push(label + &json.replace('\n', &indented_newline));
+    }
+    format!("{{\n{}\n}}\n", members.join(",\n"))
+}
+
 impl Fleet {
     /// Parses or serializes the `agents` and `local` keys, which together determine
     /// [`Fleet::agents`].
@@ -184,15 +197,7 @@ impl Fleet {
     /// Serializes the fleet with one agent or target per line and a trailing newline. The output is
     /// deterministic and round-trips through [`parse_fleet`].
     pub fn to_json(&self) -> String {
-        let mut members = Vec::new();
-        for (name, json) in non_default_members(std::iter::once(self.clone())).flatten() {
-            let label = format!("  {:<11} ", format!("\"{name}\":"));
-            // Indent after every newline. This can't alter a string value, because newlines inside
-            // strings are escaped.
-            let indented_newline = format!("\n{:1$}", "", label.len() + 2);
-            members.push(label + &json.replace('\n', &indented_newline));
-        }
-        format!("{{\n{}\n}}\n", members.join(",\n"))
+        format_file(non_default_members(std::iter::once(self.clone())).flatten())
     }
 
     pub fn target(&self, name: &Name) -> Option<&FleetTarget> {

@@ -11,6 +11,7 @@ mod remove;
 mod rename;
 mod select;
 mod show;
+mod spelling;
 mod target;
 mod window;
 
