@@ -130,4 +130,6 @@ fn a_forgotten_agent_leaves_only_what_other_targets_need() {
     command(&site, &["remove", "group:shop", "--with-data"]).code(0).stdout_has("agents' clocks");
     let state = fs::read_to_string(site.path("manager/agents/pi.json")).unwrap();
     assert!(!state.contains("till"), "{state}");
+    let report = site.reading(&["report"]);
+    assert!(!report.lines().any(|line| line.starts_with("pi ")), "{report}");
 }
