@@ -106,7 +106,7 @@ impl Report {
                 details,
             });
         }
-        let columns = Columns { noun: "window", targets: Some("Targets"), details: "Notes" };
+        let columns = Columns { noun: "period", targets: Some("Targets"), details: "Notes" };
         self.list_section("Maintenance", "", &columns, entries)
     }
 

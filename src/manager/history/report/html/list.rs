@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{length_html, table};
-use crate::base::html::{Html, html};
+use crate::base::html::{Html, element, html};
 use crate::base::units::{format_count, pluralize};
 use crate::manager::history::report::Report;
 use crate::model::Wall;
@@ -74,35 +74,36 @@ impl Report {
 
     fn entry_row(&self, columns: &Columns, entry: &Entry<'_>) -> Html {
         let start = self.local(entry.from);
-        let end = match entry.until.map(|until| (until, self.local(until))) {
-            None => html!("ongoing"),
-            Some((_, end)) if end.date() == start.date() && end.offset_s() == start.offset_s() => {
-                Html::text(end.bare_second())
-            }
-            Some((until, _)) => self.time_html(until),
-        };
+        let mut end = html!("ongoing");
+        if let Some(until) = entry.until.map(|until| self.local(until)) {
+            // Repeat the date and the zone only if they differ from those of the start.
+            let day = (until.date() != start.date()).then(|| until.date().day_and_month());
+            let has_other_zone = until.offset_s() != start.offset_s();
+            let zone = has_other_zone.then(|| element("i", until.zone_label()));
+            let parts = [day.map(Html::text), Some(Html::text(until.bare_second())), zone];
+            end = Html::join(parts.into_iter().flatten(), " ");
+        }
         let times = html!("<td>{}</td><td>{}</td>", self.time_html(entry.from), end);
         row(columns, times, entry.ms, &entry.targets, &entry.details)
     }
 
     fn day_row(&self, columns: &Columns, day: &[Entry<'_>]) -> Html {
-        let times = html!(
-            "<td>{}</td><td>{}</td>",
-            self.day_html(day[0].from),
-            pluralize(day.len(), columns.noun)
-        );
+        let count = pluralize(day.len(), columns.noun);
+        let times = html!("<td colspan=\"2\">{}: {}</td>", self.day_html(day[0].from), count);
         let names: BTreeSet<&str> = day.iter().flat_map(|entry| &entry.names).copied().collect();
 
-        let mut notes = Vec::new();
-        let longest = day.iter().max_by_key(|entry| (entry.ms, Reverse(entry.from)));
-        notes.extend(longest.map(|entry| {
-            html!("longest: {} from {}", length_html(entry.ms), self.local(entry.from).minute())
-        }));
-        if day.iter().any(|entry| entry.until.is_none()) {
-            notes.push(html!("still ongoing at the end of the period"));
+        let mut details = if day.iter().all(|entry| entry.kind == day[0].kind) {
+            Html::text(&day[0].kind)
+        } else {
+            tally(day, KINDS_PER_DAY_MAX)
+        };
+        if let Some(longest) = day.iter().max_by_key(|entry| (entry.ms, Reverse(entry.from))) {
+            let began = self.local(longest.from).bare_minute();
+            details += html!("<br><i>longest {}, at {}</i>", length_html(longest.ms), began);
         }
-        let details =
-            html!("{}<br><i>{}</i>", tally(day, KINDS_PER_DAY_MAX), Html::join(notes, "; "));
+        if day.iter().any(|entry| entry.until.is_none()) {
+            details += html!("<br><i>ongoing at the end of the period</i>");
+        }
         let total_ms = day.iter().map(|entry| entry.ms).sum();
         row(columns, times, total_ms, &Html::text(self.list_targets(names)), &details)
     }
@@ -124,11 +125,17 @@ impl Report {
 
 fn row(columns: &Columns, times: Html, ms: u64, targets: &Html, details: &Html) -> Html {
     let targets = columns.targets.map(|_| html!("<td>{}</td>", targets)).unwrap_or_default();
-    html!("<tr>{}<td>{}</td>{}<td>{}</td></tr>\n", times, length_html(ms), targets, details)
+    html!(
+        "<tr>{}<td class=\"lasted\">{}</td>{}<td>{}</td></tr>\n",
+        times,
+        length_html(ms),
+        targets,
+        details
+    )
 }
 
-/// Gives the number and the total length of up to `max` kinds of entry, the longest first, as in
-/// `line down (3 times, 4 min); host off (once, 2 min)`.
+/// Gives the number and the total length of up to `max` kinds of entry, the longest first. Each
+/// has a line such as `line down (3 times, 4 min)`.
 pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
     let mut totals: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for entry in entries {
@@ -155,5 +162,5 @@ pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
     if totals.len() > max {
         parts.push(html!("and {} more", totals.len() - max));
     }
-    Html::join(parts, "; ")
+    Html::join(parts, "<br>")
 }

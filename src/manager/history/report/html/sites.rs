@@ -43,8 +43,8 @@ impl Report {
             "Latency",
             "Packet loss",
         ];
-        let text =
-            "A site is down while its internet line, its local network or its monitoring is.";
+        let text = "A site is down while its internet line, its local network or its monitoring is. \
+             A target that could not be checked then counts as unobserved, not as down.";
         section("Sites", intro(text) + table("sites", &titles, rows)) + sections
     }
 
@@ -123,12 +123,16 @@ fn plain_label(kind: IncidentKind) -> &'static str {
 fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
     let mut degraded_ms = 0;
     let mut backup_ms = 0;
+    let mut down_ms = 0;
     let mut outages = 0;
     for incident in incidents {
         match incident.kind {
             IncidentKind::Degraded(_) => degraded_ms += millis(incident.length),
             IncidentKind::Backup => backup_ms += millis(incident.length),
-            IncidentKind::Outage(_) => outages += 1,
+            IncidentKind::Outage(_) => {
+                outages += 1;
+                down_ms += millis(incident.length);
+            }
         }
     }
     let outages = match outages {
@@ -139,7 +143,7 @@ fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
     let cells = [
         percent_html(site.uptime.share(), None),
         outages,
-        length_or(site.uptime.down_ms, dash()),
+        length_or(down_ms, dash()),
         length_or(degraded_ms, dash()),
         length_or(backup_ms, dash()),
         latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),
