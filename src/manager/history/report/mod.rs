@@ -183,7 +183,7 @@ pub struct Report {
     titles: HashMap<Name, String>,
     /// Totals per group, sorted by name.
     pub groups: Vec<(Name, ReportStats)>,
-    /// The goal that counts for the period, for the groups that have one.
+    /// The goal that counts for the period, for the groups that have one and are selected whole.
     group_goals: BTreeMap<Name, Goal>,
     /// Totals per tag, sorted by name.
     pub tags: Vec<(Name, ReportStats)>,
@@ -236,7 +236,7 @@ pub(crate) fn build(
     make_names_unique(&mut targets);
     let groups = totals_by_group(&targets);
     let mut group_goals = BTreeMap::new();
-    for (group, _) in &groups {
+    for (group, _) in groups.iter().filter(|(group, _)| selection.has_group(group)) {
         if let Some(goal) = catalogue.group_goal(group, window.from) {
             group_goals.insert(group.clone(), goal);
         }

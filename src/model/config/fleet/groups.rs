@@ -110,6 +110,11 @@ impl Selection {
             || (!self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group))
     }
 
+    /// Returns whether all targets of `group` are selected, whatever their names.
+    pub(crate) fn has_group(&self, group: &Name) -> bool {
+        self.patterns.is_empty() || selects_group(&self.patterns, group)
+    }
+
     /// Returns whether a target with this name and group is selected.
     pub(crate) fn matches(&self, target: TargetAndGroup<'_>) -> bool {
         if matches!(&self.membership, Membership::Only(group) if group.as_ref() != target.1) {

@@ -189,6 +189,13 @@ fn a_targets_own_goal_decides_and_an_exempt_target_does_not() {
     assert_eq!(verdict(PERIOD), Some(true));
     // The last results are still to be delivered.
     assert_eq!(verdict(Span { until: NOW, ..PERIOD }), None);
+
+    // Some of a group's targets can't speak for all of them.
+    let oven = fleet.select(&["oven".parse().unwrap()]);
+    assert_eq!(
+        operators(data.path(), &fleet, PERIOD, &oven).assess_group(&made::name("acme")),
+        None
+    );
 }
 
 #[test]
