@@ -14,7 +14,7 @@ use crate::manager::runtime::Core;
 use crate::manager::silences::{resolve_patterns, select_past};
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::model::config::{Fleet, PATTERNS_MAX, Selection};
+use crate::model::config::{Fleet, PATTERNS_MAX};
 use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
 use crate::sys::cli::{Args, EarlyExit, Program};
@@ -96,25 +96,18 @@ pub(crate) fn requested_report(
     let selection = select_past(patterns, fleet)?;
     let patterns = resolve_patterns(patterns, fleet)?;
     let request = request.for_customer(fleet, &patterns);
-    if let (Format::Html, Some(selection)) = (format, customer_selection(fleet, &patterns)) {
-        return Ok(build(data, fleet, request, &selection)?.for_customer(fleet, &selection));
-    }
-    let mut report = build(data, fleet, request, &selection)?;
+    let customer = customer_selection(fleet, &patterns).filter(|_| format == Format::Html);
+    let selection = customer.as_ref().unwrap_or(&selection);
+    let mut report = build(data, fleet, request, selection)?;
     if needs_unfinished_minutes(&report) {
-        add_unfinished_minutes(&mut report, &fetch_unfinished_minutes(data), &selection);
+        report.add_unfinished_minutes(&fetch_unfinished_minutes(data), selection);
     }
-    Ok(report)
+    Ok(if customer.is_some() { report.for_customer(fleet, selection) } else { report })
 }
 
 /// Handles [`UNFINISHED_MINUTES`] in the running manager.
 pub(super) fn handle_unfinished_minutes(core: &Core) -> String {
-    let (agents, _) = core.board().agents_and_events(core.now());
-    let mut minutes: Vec<(Name, LineQuality)> = Vec::new();
-    for agent in agents.into_iter().filter(|agent| agent.is_connected()) {
-        let quality = agent.link.and_then(|link| link.line?.quality);
-        minutes.extend(quality.map(|quality| (agent.name, quality)));
-    }
-    minutes.json()
+    core.unfinished_minutes().json()
 }
 
 /// Returns whether the report extends to the present, and has a site whose line can be measured.
@@ -132,19 +125,6 @@ fn fetch_unfinished_minutes(data: &Path) -> Vec<(Name, LineQuality)> {
     let response = send_request(data, &[UNFINISHED_MINUTES]).ok().flatten().unwrap_or_default();
     let value = json::parse(response.as_bytes()).ok();
     value.and_then(|value| Vec::read(&value).ok()).unwrap_or_default()
-}
-
-/// Adds `minutes` to the lines of the sites that still belong to `selection`.
-fn add_unfinished_minutes(
-    report: &mut Report,
-    minutes: &[(Name, LineQuality)],
-    selection: &Selection,
-) {
-    for site in report.sites.iter_mut().filter(|site| selection.has_agent(&site.name)) {
-        if let Some((_, minute)) = minutes.iter().find(|(agent, _)| *agent == site.name) {
-            site.quality.get_or_insert_default().add(minute);
-        }
-    }
 }
 
 fn requested_format(args: &Args) -> Result<Format, String> {
@@ -205,7 +185,7 @@ mod tests {
 
         let minute = LineQuality { ms: 30_000, sent: 10, lost: 2, ..LineQuality::default() };
         let minutes = ["a", "b"].map(|name| (name.parse().unwrap(), minute));
-        add_unfinished_minutes(&mut report, &minutes, &home);
+        report.add_unfinished_minutes(&minutes, &home);
         let losses = minutes.map(|(name, _)| report.loss_at(&name).hundredths());
         assert_eq!(losses, [Some(2_000), None]);
         assert!(needs_unfinished_minutes(&report));

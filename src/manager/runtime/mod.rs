@@ -29,6 +29,7 @@ use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
 use crate::model::alert::Subject;
 use crate::model::config::{Catalogue, Fleet};
+use crate::model::line::LineQuality;
 use crate::model::{Name, Wall};
 use crate::sys::clock;
 use crate::sys::clock::steady::ClockChange;
@@ -278,6 +279,13 @@ impl Core {
     /// Returns what the manager has observed of each agent's connection up to `now`.
     pub(crate) fn site_contexts(&self, now: Wall) -> Vec<(Name, SiteContext)> {
         self.all_links().iter().map(|link| (link.name.clone(), link.site_context(now))).collect()
+    }
+
+    /// Returns the quality of each connected agent's line since its last record.
+    pub(crate) fn unfinished_minutes(&self) -> Vec<(Name, LineQuality)> {
+        let (agents, _) = self.board().agents_and_events(self.now());
+        let connected = agents.into_iter().filter(|agent| agent.is_connected());
+        connected.filter_map(|agent| Some((agent.name, agent.link?.line?.quality?))).collect()
     }
 
     /// Returns the size on disk, in bytes, of each agent's history. Histories that are not open are

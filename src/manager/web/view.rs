@@ -508,7 +508,8 @@ impl View {
         };
         let selection = customer.as_ref().unwrap_or(&selected.selection);
         let _guard = lock(&self.reading);
-        let report = report::build(self.core.data(), &fleet, request, selection)?;
+        let mut report = report::build(self.core.data(), &fleet, request, selection)?;
+        report.add_unfinished_minutes(&self.core.unfinished_minutes(), selection);
         Ok(if customer.is_some() { report.for_customer(&fleet, selection) } else { report })
     }
 }

@@ -4,7 +4,8 @@ use super::Report;
 use crate::base::html::Html;
 use crate::base::keyword::words;
 use crate::base::time_zone::{Month, Zone};
-use crate::model::config::{Catalogue, Fleet};
+use crate::model::config::{Catalogue, Fleet, Selection};
+use crate::model::line::LineQuality;
 use crate::model::maintenance::{GROUP, Pattern, Span, any_matches};
 use crate::model::{Name, Wall};
 
@@ -152,6 +153,23 @@ fn former_group(catalogue: &Catalogue, patterns: &[Pattern], month: Month) -> Op
 }
 
 impl Report {
+    /// Adds the measurements that the agents have not recorded yet to the lines of the sites that
+    /// still belong to `selection`, if the report extends to the present.
+    pub(crate) fn add_unfinished_minutes(
+        &mut self,
+        minutes: &[(Name, LineQuality)],
+        selection: &Selection,
+    ) {
+        if self.until < self.request.now {
+            return;
+        }
+        for site in self.sites.iter_mut().filter(|site| selection.has_agent(&site.name)) {
+            if let Some((_, minute)) = minutes.iter().find(|(agent, _)| *agent == site.name) {
+                site.quality.get_or_insert_default().add(minute);
+            }
+        }
+    }
+
     /// Formats the report in the given `format`. The CSV format has one row per target.
     pub(crate) fn render(&self, format: Format) -> String {
         match format {

@@ -2,10 +2,13 @@
 
 use super::super::simulated::ask;
 use super::*;
+use crate::manager::board::LinkState;
 use crate::manager::store::replay::tests::made::{
     self, ONE_SEGMENT, called, epoch, goes_on, name, start,
 };
-use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, Trace};
+use crate::model::line::{
+    Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus, Trace,
+};
 use crate::model::{Id, PathEvidence, PathFault, PathState};
 
 const FLEET: &str = r#"{
@@ -175,6 +178,30 @@ fn the_page_and_the_reports_give_the_same_account_of_a_line() {
     }
     assert!(ask(&web, "/").contains("href=\"site/north-pi\""));
     assert!(!ask(&web, "/site/south-pi").contains("198.51"));
+}
+
+#[test]
+fn a_report_up_to_the_present_includes_the_unfinished_minute() {
+    let _time = time::start(1);
+    let dir = tempfile::tempdir().unwrap();
+    let web = after_line_faults(dir.path());
+    let paths = ["/report?since=1h&format=text", "/report?since=1h&until=1m&format=text"];
+    let loss_lines = || {
+        paths.map(|path| {
+            let report = ask(&web, path);
+            let table = report.split_once("JITTER").unwrap().1;
+            table.lines().find(|line| line.starts_with("north-pi")).unwrap().to_string()
+        })
+    };
+    let before = loss_lines();
+
+    let quality = Some(LineQuality { ms: 50 * S, sent: 10, lost: 9, ..LineQuality::default() });
+    let line = Some(LineStatus { quality, ..LineStatus::default() });
+    let link = LinkState { connected: true, line, ..LinkState::default() };
+    web.core.board().set_link(&"north-pi".parse().unwrap(), link, NOW);
+    let after = loss_lines();
+    assert_ne!(after[0], before[0]);
+    assert_eq!(after[1], before[1]);
 }
 
 #[test]
