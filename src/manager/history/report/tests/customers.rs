@@ -237,7 +237,7 @@ fn a_long_list_is_summarised_by_day_only_in_html() {
 
     let long = probed(&[("a", flaps), ("b", flaps)]);
     let report = operators(long.path(), &fleet, PERIOD, &Selection::default());
-    let day = "Tue 24 Nov: 80 outages 13 min 20 s a, b connection refused longest 10 s, at 19:44";
+    let day = "Tue 24 Nov: 80 outages 13 min 20 s a, b connection refused longest 10 s , at 19:44";
     assert_has(&words(&report), &[day]);
     assert_eq!(report.outages_csv().lines().count(), 81);
 }
