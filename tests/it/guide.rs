@@ -246,15 +246,16 @@ fn the_month_end_routine_writes_each_customers_report_and_names_the_unfinished()
         {"name": "files", "address": "127.0.0.1:3", "group": "lawyer"}]}"#;
     fs::write(session.path("fleet.json"), fleet).unwrap();
 
+    // The fleet is new, so it had no customers last month.
     assert_eq!(run(&mut session.shell(&routine)).code(0).stdout, "");
+    let unfinished = run(&mut session.shell(&routine.replace("--month last", "--month this")));
+    assert_eq!(unfinished.code(0).stdout, "bakery is not final yet\nlawyer is not final yet\n");
     for (group, heading, other) in [("bakery", "The Bakery", "files"), ("lawyer", "lawyer", "till")]
     {
         let report = fs::read_to_string(session.path(&format!("report-{group}.html"))).unwrap();
         assert!(report.contains(&format!("<h1>{heading}</h1>")), "{report}");
         assert!(!report.contains(&format!(">{other}<")), "{report}");
     }
-    let unfinished = run(&mut session.shell(&routine.replace("--month last", "--month this")));
-    assert_eq!(unfinished.code(0).stdout, "bakery is not final yet\nlawyer is not final yet\n");
 }
 
 #[test]

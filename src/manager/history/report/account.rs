@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::comments::Comments;
-use super::ledger::{Explanation, Ledger, UnobservedCause};
-use super::wording::LISTED_MIN_MS;
+use super::ledger::{Explanation, LISTED_MIN_MS, Ledger, UnobservedCause};
 use super::{ProbeCounts, ReportStats, TargetReport};
 use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;

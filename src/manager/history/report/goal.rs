@@ -1,8 +1,8 @@
 //! Decides whether targets and groups met their uptime goals.
 
 use super::Report;
+use super::ledger::LISTED_MIN_MS;
 use super::part::Row;
-use super::wording::LISTED_MIN_MS;
 use crate::model::stats::Ratio;
 use crate::model::{Goal, Name};
 

@@ -19,6 +19,10 @@ use crate::model::Wall;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
+/// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
+/// totals, and are listed in JSON.
+pub(super) const LISTED_MIN_MS: u64 = 1_000;
+
 words! {
     /// The reason why a target's state is unknown.
     pub enum UnobservedCause {

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::goal::{Verdict, uptime_digits};
+use super::ledger::LISTED_MIN_MS;
 use super::part::Row;
-use super::wording::{LISTED_MIN_MS, describe_failure, length_text, span_ms};
+use super::wording::{describe_failure, length_text, span_ms};
 use super::{Report, ReportStats};
 use crate::base::text::escape;
 use crate::base::text::table::following_table;

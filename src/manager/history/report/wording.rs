@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::account::MaintenanceEntry;
 use super::customer::Audience;
-use super::ledger::UnobservedCause;
+use super::ledger::{LISTED_MIN_MS, UnobservedCause};
 use super::part::Row;
 use super::{Report, ReportStats, TargetReport, UnobservedRule};
 use crate::base::text::format_list;
@@ -20,9 +20,6 @@ use crate::model::{Failure, Name, Wall};
 
 /// Maximum number of targets listed by name in one table row.
 const TARGETS_LISTED_MAX: usize = 6;
-/// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
-/// totals, and are listed in JSON.
-pub(super) const LISTED_MIN_MS: u64 = 1_000;
 /// Maximum number of different periods that the note on partial coverage lists.
 const COVERAGES_LISTED_MAX: usize = 10;
 

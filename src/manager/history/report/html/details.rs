@@ -5,8 +5,8 @@ use super::{LATE_MARK, intro, length_or, section};
 use crate::base::html::{Html, html};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::customer::Audience;
-use crate::manager::history::report::ledger::UnobservedCause;
-use crate::manager::history::report::wording::{LISTED_MIN_MS, describe_failure, span_ms};
+use crate::manager::history::report::ledger::{LISTED_MIN_MS, UnobservedCause};
+use crate::manager::history::report::wording::{describe_failure, span_ms};
 use crate::model::Name;
 
 impl Report {

@@ -9,7 +9,7 @@ use crate::manager::display::line::describe_loss;
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::Report;
 use crate::manager::history::report::customer::Audience;
-use crate::manager::history::report::wording::LISTED_MIN_MS;
+use crate::manager::history::report::ledger::LISTED_MIN_MS;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 
