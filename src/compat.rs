@@ -693,6 +693,18 @@ pub(crate) mod in_sys_files {
     }
 }
 
+impl crate::net::link::protocol::handshake::Secrets {
+    /// Returns this side's `hello` message as a line, including proof that this side owns its ID.
+    /// The caller must encrypt the line.
+    pub fn introduce(
+        &self,
+        hello: &crate::net::link::protocol::Hello,
+        identity: &crate::model::key::Identity,
+    ) -> String {
+        crate::net::link::protocol::Message::Hello(self.prove(hello, identity)).line()
+    }
+}
+
 impl crate::probe::schedule::Schedule {
     /// Takes the pending events, such as skipped probes and the start or end of a target's probing.
     #[doc(hidden)]

@@ -164,12 +164,6 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    /// Returns this side's `hello` message as a line, including proof that this side owns its ID.
-    /// The caller must encrypt the line.
-    pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
-        Message::Hello(self.prove(hello, identity)).line()
-    }
-
     /// Adds the proof that this side owns its ID to `hello`.
     pub(crate) fn prove(&self, hello: &Hello, identity: &Identity) -> ProvenHello {
         let shared = identity.shared_secret(&self.their_public);
@@ -293,6 +287,12 @@ mod tests {
     use crate::base::crypto::base64_encode;
     use crate::model::key::Rights;
     use crate::model::{Id, Name, Wall};
+
+    impl Secrets {
+        fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
+            Message::Hello(self.prove(hello, identity)).line()
+        }
+    }
 
     fn name(text: &str) -> Name {
         text.parse().unwrap()

@@ -1,3 +1,5 @@
+//! Tests that the compact form is lossless, small, and safe to read.
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 
