@@ -31,6 +31,7 @@ struct Response {
     message: Vec<u8>,
 }
 
+#[inline(never)]
 pub(super) fn run(request: ProbeRequest<'_>, check: &DnsCheck) -> Result<Sample, String> {
     let target = request.target;
     datagram::run(

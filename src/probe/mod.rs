@@ -63,6 +63,8 @@ pub(crate) struct ProbeOutcome {
 /// Fails only if this host or the request's allowance lacks resources, such as file descriptors. If
 /// the target is down, the function returns `Ok` with a failed [`Sample`].
 pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
+    // The other kinds' functions are never inlined, because their variables would cost every thread
+    // that waits for a TCP connection another page of stack.
     let mut note = None;
     let mut sample = match &request.target.kind {
         CheckKind::Tcp => tcp::run(request)?,

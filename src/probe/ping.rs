@@ -18,6 +18,7 @@ struct PendingEcho {
     number: u32,
 }
 
+#[inline(never)]
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
     let target = request.target;
     datagram::run(request, &|| format!("ping {}", target.address.host), &|attempts| {

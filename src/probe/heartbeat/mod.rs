@@ -214,6 +214,7 @@ impl Inbox {
 
 /// Returns a heartbeat's current state in the form of a probe result, whose duration is always
 /// zero.
+#[inline(never)]
 pub(super) fn run(request: ProbeRequest<'_>, hash: Option<SecretHash>) -> Sample {
     let failure = request.heartbeats.poll(hash);
     // Report zero attempts for a missed heartbeat. With a non-zero count, the failure would look

@@ -36,6 +36,7 @@ const DRAIN_BYTES_MAX: usize = 32 * 1024;
 const EXCERPT_BYTES_MAX: usize = 40;
 
 /// Runs a scheduled probe, and closes its last connection gracefully.
+#[inline(never)]
 pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeOutcome, String> {
     let mut note = None;
     let ProbeRequest { resolver, target, due, .. } = request;
