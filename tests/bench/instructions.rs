@@ -47,7 +47,7 @@ fn history(dir: &Dir, table: &mut Table) {
     let manager = counted(dir, "serve", MANAGER, &[&["serve"], &files[..]].concat());
     fill(dir, &waiting, &targets(50), RECORDS, 6);
     let per_record = count(manager) / RECORDS as f64;
-    table.at_most("a backlog: instructions to store a record", "", 28_000.0, per_record);
+    table.at_most("a backlog: instructions to store a record", "", 20_000.0, per_record);
     age(&data);
 
     let args = [&["report", "--json", "--since", "1d"], &files[..]].concat();
@@ -77,5 +77,5 @@ fn configuration(dir: &Dir, table: &mut Table) {
     let manager = counted(dir, "large", MANAGER, &args);
     site.until_rows(TARGETS as u64);
     let per_target = (count(site.agent) + count(manager)) / TARGETS as f64;
-    table.at_most("a configuration: instructions to apply a target", "", 209_000.0, per_target);
+    table.at_most("a configuration: instructions to apply a target", "", 207_000.0, per_target);
 }
