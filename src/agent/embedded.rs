@@ -44,6 +44,8 @@ impl EmbeddedAgent {
         let options =
             AgentOptions { receives_heartbeats, ..AgentOptions::built_in(name, sync_plain_every) };
         let agent = start(dir, options, Resolver::default())?;
+        #[cfg(test)]
+        agent.prober.confinement.confine_to_loopback();
         Ok(EmbeddedAgent { agent, _lock: lock })
     }
 

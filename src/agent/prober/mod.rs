@@ -74,6 +74,8 @@ pub struct Prober {
     line_file: Mutex<LineFile>,
     /// Wakes the thread that monitors the agent's LAN and internet connection.
     path_wake: Notifier,
+    #[cfg(test)]
+    pub(super) confinement: tests::Confinement,
 }
 
 /// The state that workers share under one lock.
@@ -210,6 +212,8 @@ impl Prober {
             route_file: Mutex::new(route_file),
             line_file: Mutex::new(line_file),
             path_wake: Notifier::default(),
+            #[cfg(test)]
+            confinement: tests::Confinement::default(),
         });
         prober.start_worker(&mut lock(&prober.pool))?;
         let watcher = Arc::clone(&prober);
@@ -259,6 +263,10 @@ impl Prober {
     /// longer needs this worker.
     fn work(self: &Arc<Prober>) {
         while let Some((job, allowance)) = self.next_job() {
+            #[cfg(test)]
+            if self.confinement.forbids(&job.target) {
+                continue;
+            }
             let request = ProbeRequest {
                 resolver: &self.resolver,
                 reach: &self.reach,

@@ -2,12 +2,28 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::super::simulated::sample;
 use super::super::spool::{self, Spool};
 use super::*;
 use crate::model::{FailureKind, Id, ProbeSettings};
 use crate::sys::clock::simulated;
+
+/// Keeps the embedded agent of a test from probing the made-up addresses in the test's fleet. Such
+/// a probe never has a result.
+#[derive(Default)]
+pub(crate) struct Confinement(AtomicBool);
+
+impl Confinement {
+    pub fn confine_to_loopback(&self) {
+        self.0.store(true, Ordering::SeqCst);
+    }
+
+    pub fn forbids(&self, target: &Target) -> bool {
+        self.0.load(Ordering::SeqCst) && target.kind.uses_network() && !target.address.is_loopback()
+    }
+}
 
 impl Prober {
     /// When the next probe is due.
