@@ -71,7 +71,8 @@ impl Report {
         let document = json::parse(text.as_bytes()).expect("a report is valid JSON");
         let mut out = columns.join(",") + "\r\n";
         document.get(list).expect("a report has this list").each_item(|whole| {
-            let parts = whole.get("parts").and_then(Value::array);
+            let parts =
+                whole.get("parts").filter(|_| !self.predates_upgrade).and_then(Value::array);
             for part in parts.unwrap_or_else(|| vec![whole]) {
                 let values = columns.iter().map(|key| part.get(key).or_else(|| whole.get(key)));
                 let cells = values.map(|value| value.map(cell).unwrap_or_default());

@@ -90,6 +90,7 @@ impl Report {
             partial_outages: Vec::new(),
             maintenance: self.maintenance,
             revisions: self.revisions,
+            predates_upgrade: self.predates_upgrade,
             pending: Vec::new(),
         }
     }

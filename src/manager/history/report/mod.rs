@@ -200,6 +200,9 @@ pub struct Report {
     maintenance: Vec<MaintenanceEntry>,
     /// The edits that changed the period after its end, oldest first.
     revisions: Vec<Revision>,
+    /// Whether the period ended under 0.3.0 or earlier. Its CSV then keeps the rows of that release,
+    /// because spreadsheets may already have been built on them.
+    predates_upgrade: bool,
     /// The agents that may still deliver results, sorted by name. Agents that are hidden from the
     /// report's reader are omitted.
     pending: Vec<PendingAgent>,
@@ -276,6 +279,7 @@ pub(crate) fn build(
         partial_outages: accountant.all_partial_outages(&targets),
         maintenance: merge_maintenance(maintenance.collect()),
         revisions: finality::revisions(catalogue, window, selection, &targets),
+        predates_upgrade: catalogue.predates_terms(window.until),
         pending,
         targets,
     })

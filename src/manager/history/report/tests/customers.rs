@@ -89,6 +89,14 @@ fn moving() -> (tempfile::TempDir, Arc<Fleet>) {
 }
 
 #[test]
+fn the_csv_of_a_period_before_the_upgrade_keeps_one_row_for_a_moved_target() {
+    let (data, fleet) = moving();
+    let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    let csv = Report { predates_upgrade: true, ..report }.targets_csv();
+    assert_eq!(columns(&csv, &["name", "group", "up_ms", "down_ms"]), ["web  660000 140000"]);
+}
+
+#[test]
 fn a_moved_target_has_a_row_for_each_group() {
     let (data, fleet) = moving();
     let report = operators(data.path(), &fleet, PERIOD, &Selection::default());

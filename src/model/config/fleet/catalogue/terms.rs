@@ -80,6 +80,11 @@ fn terms_at(history: &[(Wall, Terms)], at: Wall) -> Option<&Terms> {
 }
 
 impl Catalogue {
+    /// Returns whether `at` is before the upgrade from 0.3.0 or earlier, which recorded no terms.
+    pub(crate) fn predates_terms(&self, at: Wall) -> bool {
+        self.terms.fleet.first().is_none_or(|(first, _)| at < *first)
+    }
+
     /// Returns when `month` ends for `group`, or for the fleet, and the zone at that time.
     ///
     /// A month ends as soon as it is over in the zone that is current, so no later edit moves its end.

@@ -620,6 +620,15 @@ fn revisions(catalogue: &Catalogue, group: &str) -> Vec<(u64, RevisionKind)> {
 }
 
 #[test]
+fn the_time_before_the_first_terms_belongs_to_an_earlier_release() {
+    let mut files = catalogue(&["a 1"]).to_files();
+    assert!(!load(&files, NOW).predates_terms(Wall(2_000)));
+    files.supplement.clear();
+    let upgraded = load(&files, NOW).updated(&fleet("a 1"), Wall(5_000));
+    assert!(upgraded.predates_terms(Wall(4_999)) && !upgraded.predates_terms(Wall(5_000)));
+}
+
+#[test]
 fn what_the_previous_release_drops_from_the_main_file_is_restored() {
     let edits = [
         r#"a 1 group=g paused=true title=T goal=5;"groups":[{"name":"g","goal":99,"zone":"<+09>-9"}]"#,
