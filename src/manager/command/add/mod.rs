@@ -19,6 +19,7 @@ use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{Args, EarlyExit, Program};
 
 pub use rows::{AddOutcome, add_rows};
+pub(super) use typed::is_setting;
 pub use typed::parse_typed_targets;
 
 #[cfg(not(test))]

@@ -10,6 +10,8 @@ use crate::model::config::{Exchange, Service, SkipReason, parse_service_list};
 use crate::model::cron::Cron;
 
 const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
+const HOST_EXPECTED: &str =
+    "expected a host name, an IP address, or a URL that starts with https://";
 const HEARTBEAT: &str = "heartbeat:";
 /// The characters that separate the cells of a table row.
 const SEPARATORS: [char; 4] = ['|', ';', ',', '\t'];
@@ -56,7 +58,7 @@ fn is_table_row(text: &str) -> bool {
 
 /// Returns whether `text` is a setting such as `interval=30s`, which would otherwise be a target
 /// that pings the host `30s`.
-fn is_setting(text: &str) -> bool {
+pub(in crate::manager::command) fn is_setting(text: &str) -> bool {
     split_name(text).is_some_and(|(key, value)| is_target_key(key) && !value.contains([':', '.']))
 }
 
@@ -147,7 +149,12 @@ fn parse_endpoint(
     if address.is_empty() || !(has_equals_sign || is_ip(address)) {
         return Err(EXPECTED.to_string());
     }
-    Ok((TargetAddress::ping(address)?, Exchange::default()))
+    match TargetAddress::ping(address) {
+        Ok(address) => Ok((address, Exchange::default())),
+        // The error about a variable in the host is more specific.
+        Err(error) if address.contains('$') => Err(error),
+        Err(_) => Err(HOST_EXPECTED.to_string()),
+    }
 }
 
 fn is_ip(text: &str) -> bool {

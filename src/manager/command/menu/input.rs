@@ -3,12 +3,16 @@
 //! A line is a command, as on the command line, or one of the menu's short forms. Each short form
 //! stands for a command, and has no rules of its own.
 
+use std::net::Ipv4Addr;
+
 use super::commands::{find_program, split_words};
 use super::mail::NewMailReceiver;
 use super::screen::{all_entries, listed_name};
 use crate::base::error::{Error, Result};
 use crate::base::json;
+use crate::base::text::closest_match;
 use crate::base::text::redact::redact_input;
+use crate::manager::command::add::is_setting;
 use crate::model::Name;
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
@@ -27,6 +31,12 @@ pub(super) const HELP: &[&str] = &[
     "  rehearse               compare a week's alerts under the old and new rules",
     "  COMMAND ...            such as set, pause, silence or status; see set --help",
 ];
+
+/// Words that people try in place of the key `address`.
+const ADDRESS_SYNONYMS: [&str; 3] = ["url", "host", "ip"];
+/// The length from which a word that resembles a key is taken for a typo. Shorter names resemble
+/// keys by chance, as `nas` does `was`.
+const TYPO_LEN_MIN: usize = 5;
 
 /// What a line of input asks for.
 pub(super) enum Request {
@@ -82,8 +92,17 @@ impl View<'_> {
             return Ok(Request::Command(self.resolve_entries(split_words(line)?)?));
         }
 
+        if let Some(selected) = self.selected.filter(|_| entry.is_err()) {
+            if self.is_mistyped_setting(selected, line) {
+                return self.parse_setting(selected, line);
+            }
+        }
+
         match words[..] {
             [name] if !name.contains([':', ';', ',', '=']) => entry.map(Request::Open),
+            [setting, ..] if is_setting(setting) => {
+                Err(Error::new("the name is missing: type NAME KEY=VALUE"))
+            }
             [key, value] if self.is_key(&Selector::new(Section::Defaults, "defaults"), key) => {
                 Err(format!("the name is missing: type NAME {key} {value}").into())
             }
@@ -218,6 +237,23 @@ impl View<'_> {
         rows.iter().any(|row| row.key == map.unwrap_or(key))
     }
 
+    /// Returns whether a line that was typed below the settings of `entry` is meant as a setting,
+    /// although it starts with no key. Only a line with an address can be a new target.
+    fn is_mistyped_setting(&self, entry: &Selector, line: &str) -> bool {
+        let is_separator = |c: char| c.is_whitespace() || "=,;|".contains(c);
+        let key = line.split(is_separator).next().unwrap_or_default();
+        if key.is_empty() || key == line {
+            return false;
+        }
+        let is_address = |word: &str| word.contains(':') || word.parse::<Ipv4Addr>().is_ok();
+        let rows = self.rows(entry).unwrap_or_default();
+        let resembles_key = key.len() >= TYPO_LEN_MIN
+            && closest_match(key, rows.iter().map(|row| row.key.as_str())).is_some();
+        resembles_key
+            || ADDRESS_SYNONYMS.contains(&key)
+            || !line.split(is_separator).any(is_address)
+    }
+
     fn is_entry(&self, word: &str) -> bool {
         !is_number(word) && self.find(word).is_ok()
     }
@@ -316,9 +352,9 @@ fn is_number(word: &str) -> bool {
 fn has_settings(words: &[&str]) -> bool {
     let Some((first, rest)) = words.split_first() else { return false };
     let mut pairs = rest.iter().filter_map(|word| word.split_once('='));
-    let is_setting = |(key, value): (&str, &str)| {
+    let is_pair = |(key, value): (&str, &str)| {
         let is_key = !key.is_empty() && !key.contains([':', '/']);
         is_key && (is_target_key(key) || !value.contains(':') || is_number(first))
     };
-    !first.contains([':', '=']) && pairs.any(is_setting)
+    !first.contains([':', '=']) && pairs.any(is_pair)
 }

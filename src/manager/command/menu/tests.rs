@@ -170,6 +170,28 @@ fn the_word_add_is_no_part_of_a_name() {
     assert_eq!(names, ["web", "db", "nas"]);
 }
 
+#[test]
+fn a_mistyped_setting_adds_no_target() {
+    let start = "1\nDIR/new.json\nweb=http://127.0.0.1:1/\n\n\n2\n";
+    let names = |written: &[(String, String)]| {
+        parse_fleet(written[0].1.as_bytes(), KeyRule::Waived).unwrap().names(Section::Target)
+    };
+    for (lines, error) in [
+        ("web\nintervall 30", "did you mean \"interval\"?"),
+        ("web\npasword=localhost", "did you mean \"password\"?"),
+        ("web\nadress 127.0.0.1:2", "did you mean \"address\"?"),
+        ("web\nurl=http://127.0.0.1:2/", "unknown key \"url\""),
+        ("web\nkeyword=localhost", "unknown key \"keyword\""),
+        ("title=localhost", "the name is missing"),
+    ] {
+        let (out, written) = transcript(&format!("{start}{lines}\n"), "");
+        assert_eq!(names(&written), ["web"], "{out}");
+        assert!(out.contains(error), "{out}");
+    }
+    let (out, written) = transcript(&format!("{start}web\nnas=127.0.0.1:2\ndb 127.0.0.1 3\n"), "");
+    assert_eq!(names(&written), ["web", "nas", "db"], "{out}");
+}
+
 /// A fleet with an entry for each table of keys.
 const EVERY_TABLE: &str = r#"{
     "agents": [{"name": "pi", "address": "127.0.0.1:1"}], "groups": [{"name": "shop"}],
