@@ -16,6 +16,8 @@ use crate::model::config::{
 };
 use crate::model::{CheckKind, Name, TargetAddress};
 
+pub(super) const PING_HINT: &str = "to ping a host that has no port, write it as ping://HOST";
+
 /// If the user enters a name with letters that can't be transliterated for use in a target name,
 /// the original name is saved as the target's comment. This is the maximum length of that comment
 /// in bytes.
@@ -53,7 +55,7 @@ pub struct AddOutcome {
     /// The names of the new ping targets.
     pinged: Vec<String>,
     /// Whether an input row was skipped only because it has no port.
-    lacks_port: bool,
+    pub(super) lacks_port: bool,
     /// The first new target that was written as `dns://HOST:PORT`, without a name to look up. Such
     /// a target sends no DNS query, and only checks that the TCP port is open.
     dns_port: Option<FleetTarget>,
@@ -82,7 +84,7 @@ impl AddOutcome {
             hints.push("the password is stored in the file, which other users can't read; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
         if self.lacks_port {
-            hints.push("to ping a host that has no port, write it as ping://HOST".to_string());
+            hints.push(PING_HINT.to_string());
         }
         if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
             hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));

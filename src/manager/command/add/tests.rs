@@ -194,6 +194,17 @@ fn typed_names_are_kept_or_refused() {
 }
 
 #[test]
+fn errors_about_hosts_without_a_port_say_what_to_write() {
+    let list = "Name,IP\ntv,10.0.0.4\nprinter,10.0.0.5";
+    let error = add_list(&mut Fleet::default(), list, None).err().unwrap().to_string();
+    assert!(error.ends_with("write it as ping://HOST"), "{error}");
+    for typed in ["tv=10.0.0.300", "shop=www.example.org/health"] {
+        let outcome = add_rows(&mut Fleet::default(), &parse_typed_targets(&[typed.to_string()]));
+        assert!(outcome.skipped[0].ends_with("starts with https://"), "{:?}", outcome.skipped);
+    }
+}
+
+#[test]
 fn a_text_is_no_list() {
     for text in [
         "Dear Bob,\nplease restart the server at 10.0.0.7:445 today. It has port 80, too.\nThanks, Ann",
