@@ -4,8 +4,8 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
-use crate::base::text::escape;
 use crate::base::text::table::following_table;
+use crate::base::text::{escape, width};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::alerts::receiver::Receiver;
@@ -23,6 +23,7 @@ use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
 use crate::model::alert::{Condition, Subject};
 use crate::model::config::FleetAgent;
+use crate::model::config::edit::Section;
 use crate::model::config::{Fleet, FleetTarget, settings};
 use crate::model::maintenance::Span;
 use crate::model::wording::RunResult;
@@ -290,12 +291,6 @@ fn target_details(
         }
     }
 
-    let mut effective_settings = match fleet.target(target.name) {
-        Some(configured) => settings(&fleet.in_force(configured)),
-        None => Vec::new(),
-    };
-    effective_settings.retain(|[_, value, _]| value != "-");
-
     let url = core.describe_heartbeat_url(target.name).map(|line| format!("\n{line}\n"));
 
     let probers = fleet.target(target.name).map(|configured| {
@@ -312,7 +307,30 @@ fn target_details(
         + &following_table(["UP FROM", "NOTE"], notes)
         + &following_table([&outage_title, "UNTIL", "LASTED", "WHY"], outages)
         + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
-        + &following_table(["SETTING", "VALUE", "MEANING"], effective_settings)
+        + &settings_table(&fleet, target.name, columns)
+}
+
+/// Formats a target's effective settings and their meanings. If that table is wider than `columns`,
+/// lists only the settings that differ from the defaults, because its wrapped lines would push the
+/// target's state off the screen.
+fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
+    let Some(index) = fleet.targets.iter().position(|other| other.name == *target) else {
+        return String::new();
+    };
+    let mut effective = settings(&fleet.in_force(&fleet.targets[index]));
+    effective.retain(|[_, value, _]| value != "-");
+    let full = following_table(["SETTING", "VALUE", "MEANING"], effective);
+    if full.lines().all(|line| width(line) <= columns) {
+        return full;
+    }
+
+    let mut rows = Vec::new();
+    for setting in fleet.written_settings(Section::Target, index) {
+        if setting.key != "name" {
+            rows.push([setting.key, setting.value]);
+        }
+    }
+    following_table(["SETTING", "VALUE"], rows)
 }
 
 /// Returns the start, end, length and cause of a target's latest outages, the newest first.
@@ -388,4 +406,28 @@ fn receiver_row(
         receiver.failure().cloned().map(|(_, error)| error).unwrap_or_default()
     };
     [receiver.rule.name.to_string(), last_notified, held_back]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_narrow_terminal_gets_only_the_settings_that_differ_from_the_defaults() {
+        let text = r#"{"targets": [{"name": "web", "address": "h:80",
+            "script": {"preset": "http", "headers": {"X-Key": "secret"}, "body": "Hello"}}]}"#;
+        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let name = &fleet.targets[0].name;
+        let expected = concat!(
+            "\n",
+            "SETTING        VALUE\n",
+            "address        h:80\n",
+            "script         http\n",
+            "headers.X-Key  ***\n",
+            "body           Hello\n",
+        );
+        assert_eq!(settings_table(&fleet, name, 80), expected);
+        assert!(settings_table(&fleet, name, usize::MAX).contains("\ndown_after "));
+    }
 }
