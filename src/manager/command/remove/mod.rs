@@ -12,6 +12,7 @@ use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{FleetEditor, JSON};
 use crate::model::config::edit::Removed;
 use crate::model::config::{Fleet, TARGETS_MAX};
+use crate::model::maintenance::GROUP;
 use crate::sys::cli::{Args, EarlyExit, Program};
 
 /// Maximum number of names that a message lists.
@@ -57,7 +58,14 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     if args.flag("--json") {
         return Ok(editor.document(edited.is_changed, |o| write_removed(o, &edited.output)));
     }
-    Ok(describe_removal(&editor.path, &edited.output) + &editor.describe_in_menu(edited.is_changed))
+    let mut text = describe_removal(&editor.path, &edited.output);
+    if edited.output.names().is_empty()
+        && args.positionals().iter().any(|word| word.starts_with(GROUP))
+    {
+        text +=
+            "to remove the group itself, with its agents, alerts and history, add --with-data\n";
+    }
+    Ok(text + &editor.describe_in_menu(edited.is_changed))
 }
 
 /// Removes the entries that `words` select. After a failure, the caller must discard `fleet`.
@@ -73,10 +81,28 @@ fn write_removed(o: &mut Object<'_>, removed: &Removed) {
 
 /// Returns the line that confirms a removal from the fleet file at `path`.
 fn describe_removal(path: &Path, removed: &Removed) -> String {
+    if removed.names().is_empty() {
+        return format!("{}: there are no targets to remove\n", path.display());
+    }
     let names = format_list(&removed.names(), LISTED_NAMES_MAX);
     let mut text = format!("{}: {names} removed", path.display());
     if removed.others.is_empty() {
         text += &format!(" ({})", pluralize(removed.targets.len(), "target"));
     }
     text + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_group_without_targets_is_not_reported_as_removed() {
+        let text = br#"{"groups": [{"name": "cabin"}], "targets": ["nas h:1"]}"#;
+        let mut fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+        let removed = remove_entries(&mut fleet, &["group:cabin".to_string()]).unwrap();
+        let message = describe_removal(Path::new("fleet.json"), &removed);
+        assert_eq!(message, "fleet.json: there are no targets to remove\n");
+    }
 }
