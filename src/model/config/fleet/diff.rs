@@ -56,7 +56,7 @@ impl Fleet {
     }
 
     /// Returns the settings of this fleet's targets, agents and other entries, omitting targets
-    /// that are identical in `other`.
+    /// and maintenance windows that are identical in `other`.
     fn entries_to_compare(&self, other: &Fleet) -> Entries {
         let mut entries = Entries::new();
         let other_targets: HashMap<_, _> =
@@ -79,7 +79,7 @@ impl Fleet {
         for export in &self.export {
             entries.insert(format!("export {}", export.name), settings_with_secrets(export));
         }
-        for window in &self.maintenance {
+        for window in self.maintenance.iter().filter(|window| !other.maintenance.contains(window)) {
             let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
             entries.insert(
                 format!("maintenance of {}", targets.join(", ")),
@@ -141,5 +141,19 @@ mod tests {
         assert_eq!(now.changes_since(&before), expected);
         assert_eq!(now.changes_since(&now), [""; 0]);
         assert_eq!(Fleet::default().changes_since(&now).len(), 6);
+    }
+
+    #[test]
+    fn a_second_window_is_not_a_change_of_the_first() {
+        let parse = |days: &[&str]| {
+            let window =
+                |day: &&str| format!(r#"{{"targets":["nas"],"weekly":"{day} 02:00-04:00"}}"#);
+            let windows = days.iter().map(window).collect::<Vec<_>>().join(",");
+            let text = format!(r#"{{"targets":["nas h:1"],"maintenance":[{windows}]}}"#);
+            parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+        };
+        let both = parse(&["Sat", "Sun"]);
+        assert_eq!(both.changes_since(&parse(&["Sat"])), ["maintenance of nas was added"]);
+        assert_eq!(parse(&["Sun"]).changes_since(&both), ["maintenance of nas was removed"]);
     }
 }
