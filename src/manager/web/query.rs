@@ -91,6 +91,7 @@ impl Query {
             .chain(view.tags(target));
         names.any(|name| self.matches_text(name.as_str()))
             || self.matches_text(view.title_of(view.display_name(target)))
+            || view.group(target).is_some_and(|group| self.matches_text(&view.group_heading(group)))
             || view.address(target).is_some_and(|address| self.matches_text(&address))
     }
 

@@ -603,7 +603,8 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: &
     };
     let name = group.as_str();
     let others = format_list(&other_names, OTHER_NAMES_MAX);
-    let heading = html!("<h3>{}</h3>{}<small>{}</small>", name, state, others);
+    let title = view.group_heading(group);
+    let heading = html!("<h3>{}</h3>{}<small>{}</small>", title, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));
     let uptime = UptimeSummary::sum(names.clone().map(|name| UptimeSummary::new(view, name, None)));

@@ -201,6 +201,15 @@ impl View {
         self.config(target).group.as_ref()
     }
 
+    /// Returns the heading of a group's targets. The public gets the group's name, because its title
+    /// may identify a customer.
+    pub(super) fn group_heading(&self, group: &Name) -> String {
+        match &self.operator {
+            Some(operator) => operator.fleet.title_of(group),
+            None => group.to_string(),
+        }
+    }
+
     pub fn tags(&self, target: &ListedTarget) -> &[Name] {
         &self.config(target).tags
     }
