@@ -171,10 +171,13 @@ impl Board {
         self.page_url = fleet.page.link_to("");
         self.active_mutes = None;
         self.events.drop_forgotten(&catalogue);
-        self.rows.set_fleet(fleet, &catalogue, rename, now);
+        let relocated = self.rows.set_fleet(fleet, &catalogue, rename, now);
         self.results.set_rows(&self.rows);
         self.agents.set_fleet(fleet, &catalogue);
         self.targets.set_fleet(&self.rows, rename);
+        for target in relocated.iter().filter_map(|name| self.rows.layout().target_index(name)) {
+            self.targets.close_problems(target, now);
+        }
         self.unassigned.set_fleet(fleet, self.rows.layout(), now);
 
         if let Some(saved) = self.saved_state.take() {

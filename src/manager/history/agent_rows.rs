@@ -133,7 +133,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         }
         let matcher = &self.matcher;
         let has_restarted = self.records.route(
-            record,
+            &matcher.without_foreign_findings(record, recorded_at),
             manager_time,
             |name, at| find_target(scope, matcher, name, at),
             |(_, target)| target.host,

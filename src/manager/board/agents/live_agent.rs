@@ -100,6 +100,9 @@ impl LiveAgent {
         for entry in entries {
             let target = self.matcher.target_at(&entry.target, &entry.address, now);
             if let Some(row) = target.and_then(|target| rows.layout().row(self.no, &target.label)) {
+                if target.is_some_and(|target| target.is_foreign_address(&entry.address, now)) {
+                    continue;
+                }
                 let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
                 let latest = RowResult::new(entry.at, entry.us, failure);
                 rows.update(row, |row| {

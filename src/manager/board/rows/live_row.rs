@@ -118,7 +118,8 @@ pub struct LiveRow {
     /// there has been none.
     ///
     /// A row starts from scratch when its target is paused or resumed, and ignores earlier results.
-    /// Those still arrive from the stored history, and from an agent that was disconnected.
+    /// Those still arrive from the stored history, and from an agent that was disconnected. A move
+    /// to another group and a new address counts as the end of a pause.
     pub resumed_at: Wall,
 }
 

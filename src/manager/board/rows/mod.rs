@@ -52,16 +52,27 @@ impl Index<RowNo> for Rows {
 impl Rows {
     /// Rebuilds the rows for `fleet`, keeping the results of those that remain. `rename` gives each
     /// target's name in the new fleet.
+    ///
+    /// Returns the targets that start from scratch, because they have moved to another group and a
+    /// new address.
     pub fn set_fleet(
         &mut self,
         fleet: &Fleet,
         catalogue: &Catalogue,
         rename: impl Fn(&Name) -> Name,
         now: Wall,
-    ) {
+    ) -> BTreeSet<Name> {
         let mut old_rows = HashMap::with_capacity(self.rows.len());
+        let mut relocated = BTreeSet::new();
         for row in self.rows.drain(..) {
-            old_rows.insert((row.agent.clone(), rename(&row.target.name)), row);
+            let name = rename(&row.target.name);
+            let known = catalogue.listed(&name);
+            if known.is_some_and(|known| known.is_foreign_address(&row.target.address, Wall::LAST))
+            {
+                relocated.insert(name);
+            } else {
+                old_rows.insert((row.agent.clone(), name), row);
+            }
         }
         for FleetAgent { name, .. } in &fleet.agents {
             for (monitored, entry) in fleet.watched_by(name).into_iter().zip(fleet.probed_by(name))
@@ -84,6 +95,7 @@ impl Rows {
             FleetLayout::new(fleet, catalogue, Span::ALL, self.rows.iter().map(LiveRow::names));
         self.timelines = FleetTimelines::new(&self.layout);
         self.mark_all_dirty();
+        relocated
     }
 
     /// Applies `change` to a row, and marks the row dirty if its timeline may have changed.
@@ -115,7 +127,7 @@ impl Rows {
         let layout = &self.layout;
         let mut result_row = None;
         let has_restarted = router.route(
-            record,
+            &matcher.without_foreign_findings(record, now),
             &mut manager_time,
             |target: &Name, at| layout.row(agent, &matcher.target(target, at)?.label),
             |row| layout.targets[layout.target_of(row)].host,
@@ -348,8 +360,9 @@ fn resumed_at(target: &FleetTarget, catalogue: &Catalogue, now: Wall) -> Wall {
     if target.paused {
         return Wall::LAST;
     }
-    let pauses = catalogue.listed(&target.name).map(|known| Vec::from(known.paused()));
-    pauses.and_then(|mut pauses| pauses.pop()).map_or(Wall(0), |pause| pause.until.min(now))
+    let Some(known) = catalogue.listed(&target.name) else { return Wall(0) };
+    let pause_end = Vec::from(known.paused()).pop().map(|pause| pause.until);
+    pause_end.max(known.relocated_at()).map_or(Wall(0), |at| at.min(now))
 }
 
 /// Adds a row to `dirty` if new input may have changed its timeline.

@@ -146,9 +146,9 @@ impl LiveTarget {
         }
     }
 
-    /// Forgets the problems of a target that is paused, so that they are new if they persist after
-    /// it is resumed. An ongoing outage ends here, but not with a recovery, so nobody is notified.
-    fn close_problems(&mut self, now: Wall) {
+    /// Forgets the problems of a target that is paused or relocated, so that they are new if they
+    /// persist. An ongoing outage ends here, but not with a recovery, so nobody is notified.
+    pub(super) fn close_problems(&mut self, now: Wall) {
         if let Some(from) = self.announced.since(Condition::Down) {
             let outage = Span { from, until: now };
             if !self.outages.contains(&outage) {

@@ -79,6 +79,11 @@ impl Targets {
         self.mark_all_dirty();
     }
 
+    /// See [`LiveTarget::close_problems`].
+    pub fn close_problems(&mut self, target: TargetNo, now: Wall) {
+        self.targets[target].close_problems(now);
+    }
+
     /// Restores what had been announced before the manager restarted. `rename` gives the current
     /// name of each saved target.
     pub fn restore(

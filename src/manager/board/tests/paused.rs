@@ -1,4 +1,4 @@
-//! Tests paused targets, and the titles in alerts.
+//! Tests paused and relocated targets, and the titles in alerts.
 
 use std::time::Duration;
 
@@ -83,6 +83,42 @@ fn a_pause_closes_the_incident_without_a_recovery() {
         let message = play.message(&mut receiver, 321);
         assert_eq!(message.as_ref().map(Notification::subject).unwrap_or_default(), expected);
         assert!(message.is_none_or(|message| message.events[0].is.since == at(300)));
+    }
+}
+
+#[test]
+fn a_new_customer_hears_nothing_of_the_former_address() {
+    for (after, expected) in [("++ ++ ++", ""), ("x+ x+ x+", "db down")] {
+        let mut play = play();
+        play.edit(1, |fleet| {
+            fleet.add_to_group(&name("a"), &name("acme"));
+            fleet.add_to_group(&name("a"), &name("bolt"));
+            fleet.targets[0].group = Some(name("acme"));
+        });
+        play.rows(10, "a", "++ x+ x+ x+");
+
+        let address: crate::base::units::HostPort = "10.0.0.8:1".parse().unwrap();
+        play.edit(45, |fleet| {
+            fleet.targets[0].group = Some(name("bolt"));
+            fleet.targets[0].address = address.clone();
+        });
+        let mut receiver = receiver(play.fleet.select(&["group:bolt".parse().unwrap()]));
+        assert_eq!(play.subject(&mut receiver, 45), "");
+
+        // The agent has not heard of the move yet.
+        play.rows(50, "a", "x+ x+ x+");
+        let row = play.row(70, "a", "db");
+        assert_eq!((row.state, row.why), (State::Unknown, Some(FailureKind::Local)));
+
+        play.seq += 1;
+        let interval = Duration::from_secs(10);
+        let body = Body::Began { target: name("db"), address, interval, resumed: false };
+        let began = Record { seq: play.seq, at: at(75), body };
+        play.board.record(&name("a"), E, &began, |at| at, at(75));
+        play.rows(80, "a", after);
+        let message = play.message(&mut receiver, 101);
+        assert_eq!(message.as_ref().map(Notification::subject).unwrap_or_default(), expected);
+        assert!(message.is_none_or(|message| message.events[0].is.since == at(80)));
     }
 }
 

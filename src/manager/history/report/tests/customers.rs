@@ -97,6 +97,19 @@ fn the_csv_of_a_period_before_the_upgrade_keeps_one_row_for_a_moved_target() {
 }
 
 #[test]
+fn failures_at_the_former_customers_address_are_not_charged_to_the_new_one() {
+    let web = |keys: &str| format!(r#"{GROUPS},"targets":[{{"name":"web",{keys}}}]"#);
+    let fleet = fleet_after(&[
+        (2_000, web(r#""address":"w:80","group":"acme""#)),
+        (600, web(r#""address":"n:80","group":"bolt""#)),
+    ]);
+    // The agent never learns of the move.
+    let data = probed(&[("web", |left| (401..=500).contains(&left) || left == 700)]);
+    let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    assert_eq!(columns(&report.targets_csv(), &["group", "down_ms"]), ["acme 10000", "bolt 0"]);
+}
+
+#[test]
 fn a_moved_target_has_a_row_for_each_group() {
     let (data, fleet) = moving();
     let report = operators(data.path(), &fleet, PERIOD, &Selection::default());

@@ -14,6 +14,7 @@
 //!
 //! Older releases did not record assignments, so their targets count as assigned to every agent.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,12 +25,14 @@ use crate::model::line::{LineEvidence, Trace};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
-use crate::model::{ByName, Epoch, Name, Wall};
+use crate::model::{ByName, Epoch, Failure, FailureKind, Name, Sample, Wall};
 
 /// How long an offline agent is assumed to keep probing an old target after its name has been
 /// reused for a new one. During this time, the name in a record could refer to either target, so
 /// the address is needed to tell them apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
+/// Replaces the error of a probe at an address that the target had only in another group.
+const FOREIGN_ADDRESS: &str = "the agent has not applied the target's new address";
 
 /// The names that one agent has had in the fleet, each with the period in which it had that name.
 #[derive(Debug, Clone, Default)]
@@ -283,6 +286,25 @@ impl Matcher {
             }
         };
         self.to_match(outcome).target()
+    }
+
+    /// Returns `record` without what the agent found at a [foreign] address, as judged at the time
+    /// `at`. A failure there becomes inconclusive, and a certificate is dropped.
+    ///
+    /// [foreign]: CatalogueTarget::is_foreign_address
+    pub fn without_foreign_findings<'r>(&self, record: &'r Record, at: Wall) -> Cow<'r, Record> {
+        let Body::Result(sample) = &record.body else { return Cow::Borrowed(record) };
+        if sample.failure.is_none() && sample.tls.is_none() {
+            return Cow::Borrowed(record);
+        }
+        let probed = self.target(&sample.target, at).zip(self.address(&sample.target));
+        if !probed.is_some_and(|(target, address)| target.is_foreign_address(address, at)) {
+            return Cow::Borrowed(record);
+        }
+        let inconclusive = Failure { why: FailureKind::Local, text: FOREIGN_ADDRESS.to_string() };
+        let failure = sample.failure.is_some().then_some(inconclusive);
+        let sample = Sample { failure, network: None, tls: None, ..sample.clone() };
+        Cow::Owned(Record { seq: record.seq, at: record.at, body: Body::Result(sample) })
     }
 
     fn to_match(&self, outcome: Outcome) -> Match<'_> {

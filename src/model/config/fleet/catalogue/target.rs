@@ -169,6 +169,26 @@ impl CatalogueTarget {
         versions.map(|version| version.group.as_ref()).collect()
     }
 
+    /// Returns whether, by the time `at`, the target has had `address` only in other groups than its
+    /// own. Failures at such an address concern another customer.
+    pub(crate) fn is_foreign_address(&self, address: &HostPort, at: Wall) -> bool {
+        let Some(group) = self.group_at(at) else { return false };
+        // Later edits don't count, because they must not change a period that has ended.
+        let versions = self.versions.iter().take_while(|version| version.span.from <= at);
+        let mut versions = versions.filter(|version| version.state.address == *address);
+        versions.clone().next().is_some()
+            && versions.all(|version| version.group.as_ref() != Some(group))
+    }
+
+    /// Returns when the target last moved to another group and a new address in one edit.
+    pub(crate) fn relocated_at(&self) -> Option<Wall> {
+        let relocation = self.versions.windows(2).rfind(|pair| {
+            pair[0].group != pair[1].group
+                && self.is_foreign_address(&pair[0].state.address, pair[1].span.from)
+        });
+        relocation.map(|pair| pair[1].span.from)
+    }
+
     /// Iterates over all addresses that the target has had, possibly with repeats.
     pub fn endpoints(&self) -> impl Iterator<Item = &HostPort> {
         self.versions.iter().map(|version| &version.state.address)
