@@ -86,6 +86,12 @@ pub fn width(text: &str) -> usize {
     text.chars().count()
 }
 
+/// Returns an upper bound of the columns that `text` takes. East Asian scripts and emoji take two
+/// columns per character.
+pub(crate) fn display_width(text: &str) -> usize {
+    text.chars().map(|char| if char < '\u{2e80}' { 1 } else { 2 }).sum()
+}
+
 /// Pads escaped text with spaces, or truncates it with an ellipsis, to exactly `columns` columns.
 pub fn fit(text: &str, columns: usize) -> String {
     if width(text) <= columns {

@@ -15,13 +15,13 @@ pub fn table<const N: usize>(titles: [&str; N], rows: &[[String; N]]) -> String 
     }
     let mut out = vec![String::new(); lines.len()];
     for column in 0..N {
-        let width = lines.iter().map(|line| text::width(&line[column])).max().unwrap_or(0);
+        let width = lines.iter().map(|line| text::display_width(&line[column])).max().unwrap_or(0);
         if width == 0 {
             continue;
         }
         let align_right = column > 0 && lines[1..].iter().all(|line| is_number(&line[column]));
         for (out, cell) in out.iter_mut().zip(lines.iter().map(|line| &line[column])) {
-            let padding = " ".repeat(width - text::width(cell));
+            let padding = " ".repeat(width - text::display_width(cell));
             *out += &if align_right {
                 format!("{padding}{cell}  ")
             } else {
@@ -57,5 +57,11 @@ mod tests {
             "web\\x1b  1,234  10.0.0.7:80\n",
         );
         assert_eq!(table(["NAME", "COUNT", "LAST"], &rows), expected);
+    }
+
+    #[test]
+    fn a_wide_character_takes_two_columns() {
+        let rows = [["厨房", "up"], ["attic", "up"]].map(|row| row.map(str::to_string));
+        assert_eq!(table(["NAME", "STATE"], &rows), "NAME   STATE\n厨房   up\nattic  up\n");
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::text::table::following_table;
-use crate::base::text::{escape, width};
+use crate::base::text::{display_width, escape};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::alerts::receiver::Receiver;
@@ -320,7 +320,7 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
     let mut effective = settings(&fleet.in_force(&fleet.targets[index]));
     effective.retain(|[_, value, _]| value != "-");
     let full = following_table(["SETTING", "VALUE", "MEANING"], effective);
-    if full.lines().all(|line| width(line) <= columns) {
+    if full.lines().all(|line| display_width(line) <= columns) {
         return full;
     }
 

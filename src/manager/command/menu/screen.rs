@@ -1,6 +1,6 @@
 //! Renders the list of entries and the settings of one entry, for a terminal of 80 by 24.
 
-use crate::base::text::{self, table::table};
+use crate::base::text::{self, display_width, table::table};
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, SettingRow};
 
@@ -122,10 +122,8 @@ pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) 
         let widths = cells.iter().map(|row| display_width(&row[column]));
         left -= widths.fold(title.len(), usize::max) + GAP;
     }
-    for [_, _, value, meaning] in &mut cells {
-        // The table pads by characters, so a wide character takes a column from the meaning.
-        let excess = display_width(value) - text::width(value);
-        *meaning = shorten(meaning, left.saturating_sub(excess));
+    for [.., meaning] in &mut cells {
+        *meaning = shorten(meaning, left);
     }
 
     let mut text = format!("Settings of {}", shorten(&entry.to_string(), VALUE_COLUMNS_MAX));
@@ -155,10 +153,4 @@ fn shorten(text: &str, columns: usize) -> String {
         text.pop();
     }
     if columns == 0 { text } else { text + "…" }
-}
-
-/// Returns an upper bound of the columns that `text` takes. East Asian scripts and emoji take two
-/// columns per character.
-fn display_width(text: &str) -> usize {
-    text.chars().map(|char| if char < '\u{2e80}' { 1 } else { 2 }).sum()
 }
