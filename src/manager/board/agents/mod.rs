@@ -152,6 +152,10 @@ impl Agents {
                 notice = Some(format!("agent {} away again: {}", agent.name, link.last_error));
             }
         }
+        let old_id = agent.link.as_ref().and_then(|old| old.id);
+        if old_id.zip(link.id).is_some_and(|(old, new)| old != new) {
+            self.sites.replace_machine(index);
+        }
         agent.has_delivered &= link.connected;
         if agent.link.as_ref().is_none_or(|old| old.connected != link.connected) {
             self.sites.mark_dirty(index);

@@ -199,6 +199,11 @@ impl Sites {
         self.sites[index].lost_at.get_or_insert(last_contact);
     }
 
+    /// Records that another machine has taken over an agent's name.
+    pub fn replace_machine(&mut self, index: AgentNo) {
+        self.sites[index].records.replace_machine();
+    }
+
     pub fn wake(&mut self, now: Wall) {
         self.woke_at = now;
     }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;
-use crate::model::{PathEvidence, PathFault, PathState};
+use crate::model::{Id, PathEvidence, PathFault, PathState};
 
 const MANAGER: &str = "192.168.1.5";
 const GUESSING: Option<PathState> =
@@ -59,6 +59,7 @@ impl Play {
                 connected: true,
                 since: at(290),
                 to_fetch: backlog,
+                id: link.id,
                 origin: link.origin,
                 backlog_end,
                 path,
@@ -133,6 +134,23 @@ fn a_restart_is_attributed_to_the_host_or_the_agent() {
         play.deliver(Epoch(2), 288, Body::Clock { boot: boot.into(), up_ms: 9_000 }, 290);
         play.deliver(Epoch(2), 289, answer(289), 290);
         assert_eq!(play.about_agent(), [format!("{cause} for 3m8s; agent a is back")]);
+    }
+}
+
+#[test]
+fn a_replaced_machine_is_neither_a_reboot_nor_a_restart() {
+    for boot in ["two", "one"] {
+        let mut play = lost_branch(&["a"], "10.0.0.7");
+        play.change_link("a", 130, |link| link.id = Some(Id(1)));
+        play.change_link("a", 290, |link| link.id = Some(Id(2)));
+        play.regain("a", Epoch(2), 3, None);
+        play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
+        play.deliver(Epoch(2), 288, Body::Clock { boot: boot.into(), up_ms: 9_000 }, 290);
+        play.deliver(Epoch(2), 289, answer(289), 290);
+        assert_eq!(
+            play.about_agent(),
+            ["a was down for 3m8s, for an unknown reason; agent a is back"]
+        );
     }
 }
 

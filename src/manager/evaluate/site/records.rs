@@ -41,6 +41,8 @@ pub(crate) struct SiteRecords {
     /// Each run whose first records are lost, paired with the last earlier run that has records.
     predecessors: Vec<(Epoch, Epoch)>,
     excused: Vec<ExcusedPeriod>,
+    /// Whether the next run is that of a machine that has taken over the agent's name.
+    is_replaced: bool,
     pub line: LineRecords,
 }
 
@@ -54,6 +56,8 @@ struct Run {
     /// Whether the run's `start` record has been read. If so, `first` is the time at which the
     /// agent started.
     has_start: bool,
+    /// Whether the previous run in the same [`SiteRecords`] was on another machine.
+    is_replacement: bool,
     has_results: bool,
     has_line_evidence: bool,
     /// The host's boot ID and boot time. The ID is empty on systems that don't provide one.
@@ -89,7 +93,14 @@ impl SiteRecords {
     /// Adds a run of the agent that ended before the period being read. `last` is when the run
     /// ended.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
-        self.runs.push(Run { epoch, first: last, last, ..Run::default() });
+        let is_replacement = std::mem::take(&mut self.is_replaced);
+        self.runs.push(Run { epoch, first: last, last, is_replacement, ..Run::default() });
+    }
+
+    /// Declares that the records that follow come from another machine. A caller that keeps separate
+    /// records for each machine doesn't need this.
+    pub fn replace_machine(&mut self) {
+        self.is_replaced = true;
     }
 
     /// Declares which run precedes each run whose first records are lost. A reader that skips some
@@ -411,7 +422,8 @@ pub(super) fn run_timeline(
         let mut fault_end = run.last;
         if let Some((next_machine, next)) = runs.get(index + 1) {
             if let Some(stopped_at) = run.stopped_at(next, context) {
-                outages.extend(run.gap_outages(stopped_at, next, machine == next_machine));
+                let is_same_machine = machine == next_machine && !next.is_replacement;
+                outages.extend(run.gap_outages(stopped_at, next, is_same_machine));
                 end = stopped_at;
                 fault_end = stopped_at;
             }
