@@ -8,20 +8,25 @@
 groups:
   - name: tcpmon
     rules:
-      # The alert keeps firing while the target's state is unknown.
+      # The first half keeps a firing alert, with its labels, while the target is unknown or unreachable, or changes its
+      # group. The second half starts one.
       - alert: TcpmonTargetDown
         expr: |
           (
-            max without (state) (last_over_time(tcpmon_target_state{state="down"}[5m])) == 1
-              unless on (instance, target) min_over_time(tcpmon_target_state{state="down"}[30s]) == 0
-            or last_over_time(tcpmon_target_flapping[5m]) == 1
-            or max without (state) (max_over_time(tcpmon_target_state{state=~"down|stale|unknown"}[5m])) == 1
-              and on (instance, target) ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
+            max without (alertname, alertstate, severity) (ALERTS{alertname="TcpmonTargetDown", alertstate="firing"})
+            and on (instance, target) (
+              max_over_time(tcpmon_target_state{state=~"down|unreachable|stale|unknown"}[5m]) == 1
+              or last_over_time(tcpmon_target_flapping[5m]) == 1
+            )
+            unless on (instance, target) last_over_time(tcpmon_target_paused[5m]) == 1
           )
-          and on (instance, target) (
-            last_over_time(tcpmon_target_muted[5m]) == 0
-            or ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
-              unless on (instance, target) last_over_time(tcpmon_target_paused[5m]) == 1
+          or on (instance, target) (
+            (
+              max without (state) (last_over_time(tcpmon_target_state{state="down"}[5m])) == 1
+                unless on (instance, target) min_over_time(tcpmon_target_state{state="down"}[30s]) == 0
+              or last_over_time(tcpmon_target_flapping[5m]) == 1
+            )
+            and on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 0
           )
         labels:
           severity: critical

@@ -47,6 +47,7 @@ SCENARIOS = [
     # An outage that is acknowledged, or whose agent goes away, lasts until the target is up or paused.
     ({"down": ON, "muted": LATER}, "TargetDown"),
     ({"down": EARLIER, "stale": LATER, "muted": LATER}, "TargetDown"),
+    ({"down": EARLIER, "unreachable": LATER}, "TargetDown"),
     ({"down": EARLIER, "muted": "0x20 1x59"}, ""),
     ({"down": EARLIER, "unknown": LATER, "muted": LATER, "paused": LATER}, ""),
     ({"slow": ON}, "TargetSlow"),
@@ -139,12 +140,25 @@ def episodes(interval, scrapes, expected):
     }
 
 
+def regrouped():
+    """A target moves to another group during an outage, and its alert keeps the first group."""
+    series = []
+    for group, values in [("old", "{}x40 stale"), ("new", "_x41 {}x39")]:
+        for name, value in [("down", 1), ("muted", 0)]:
+            series.append({"series": SERIES[name].replace("}", f',group="{group}"}}'), "values": values.format(value)})
+    checks = [
+        {"expr": "count by (group) (ALERTS)", "eval_time": at, "exp_samples": [{"labels": '{group="old"}', "value": 1}]}
+        for at in ["12m", "20m"]
+    ]
+    return {"name": "regrouped", "interval": "15s", "input_series": series, "promql_expr_test": checks}
+
+
 with open(RULES) as file:
     shipped = set(re.findall(r"- alert: Tcpmon(\w+)", file.read()))
 if untested := shipped - {name for _, expected in SCENARIOS for name in expected.split()}:
     sys.exit(f"rules: no scenario for {', '.join(sorted(untested))}")
 
-tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES]
+tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES] + [regrouped()]
 failed = 0
 with tempfile.TemporaryDirectory() as directory:
     # One file for each test, because promtool does not say which test of a file has failed.
