@@ -67,6 +67,38 @@ fn reload_applies_the_file_or_lists_its_problems() {
 }
 
 #[test]
+fn a_report_uses_the_last_valid_version_of_a_rejected_file() {
+    let site = Site::new(1);
+    write_fleet(&site, r#""web 127.0.0.1:1""#);
+    let _manager = serve(&site, &[]);
+    command(&site, &["reload"]).code(0);
+
+    write_fleet(&site, MISTAKES);
+    command(&site, &["report", "web", "--json"])
+        .code(0)
+        .stdout_has(r#""web""#)
+        .stderr_has("intervall")
+        .stderr_has("last valid version");
+}
+
+#[test]
+fn an_edit_does_not_replace_the_missing_file_of_a_running_manager() {
+    let site = Site::new(1);
+    write_fleet(&site, r#""web 127.0.0.1:1""#);
+    let manager = serve(&site, &[]);
+    command(&site, &["reload"]).code(0);
+
+    fs::remove_file(site.path("fleet.json")).unwrap();
+    for edit in [&["add", "db=127.0.0.1:2"][..], &["set", "--fleet", "page.title=Home"]] {
+        command(&site, edit).code(1).stderr_has("fleet file is missing").stderr_has("fleet.copy");
+        assert!(!site.path("fleet.json").exists());
+    }
+
+    drop(manager);
+    command(&site, &["add", "db=127.0.0.1:2"]).code(0);
+}
+
+#[test]
 fn json_and_check_honour_the_name_given_to_status() {
     let site = Site::new(1);
     write_fleet(&site, r#""web 127.0.0.1:1","web-2 127.0.0.1:2","db 127.0.0.1:3""#);

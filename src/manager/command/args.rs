@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
-use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
+use crate::manager::command::control_client::{
+    self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE, SUMMARY,
+};
 use crate::manager::fleet_file::{self, READ};
 use crate::manager::history::report::SINCE_DEFAULT;
 use crate::manager::silences;
@@ -158,6 +160,30 @@ pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
         // Assume that a manager that fails to respond is still running.
         Ok(Some(_)) | Err(_) => Some(path),
     }
+}
+
+/// Fails if a command would edit the running manager's fleet file, but that file is missing.
+///
+/// The edit would start from an empty fleet, which the manager would then load in place of its
+/// own, and of its backup copy.
+pub(super) fn check_running_fleet_exists(args: &Args) -> Result<()> {
+    let Some(path) = last_fleet_path(args).filter(|path| !files::exists(path)) else {
+        return Ok(());
+    };
+    if args.get("--config").is_some_and(|named| fleet_file::absolute_path(Path::new(named)) != path)
+    {
+        return Ok(());
+    }
+    let data = data_dir(args)?;
+    // This succeeds if no manager is running, or if the menu runs one without a fleet file.
+    let Err(error) = control_client::send_request(&data, &[LOAD]) else { return Ok(()) };
+    let copy = fleet_file::absolute_path(&fleet_file::copy_path(&data));
+    Err(Error::new(format!(
+        "{error}\nthe running manager's fleet file is missing; stop the manager to start a new \
+         one, or restore it: cp {} {}",
+        copy.display(),
+        path.display()
+    )))
 }
 
 /// Returns the fleet file that a manager would load at startup.

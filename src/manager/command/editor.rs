@@ -55,11 +55,13 @@ impl FleetEditor<'static> {
     /// Finds the fleet file and the manager that a command line refers to. Fails if there is no
     /// fleet file.
     pub(super) fn open(args: &Args) -> Result<FleetEditor<'static>, EarlyExit> {
+        args::check_running_fleet_exists(args)?;
         Ok(FleetEditor::at(args, fleet_path(args)?))
     }
 
     /// Like [`FleetEditor::open`], but falls back to a new file in the current directory.
     pub(super) fn open_or_create(args: &Args) -> Result<FleetEditor<'static>, EarlyExit> {
+        args::check_running_fleet_exists(args)?;
         match fleet_path(args) {
             Err(EarlyExit::Usage(_)) => Ok(FleetEditor::at(args, FLEET_FILE.into())),
             path => Ok(FleetEditor::at(args, path?)),

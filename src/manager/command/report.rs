@@ -68,7 +68,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let unobserved = args.value("--unobserved", str::parse)?;
     let path = args::fleet_path(args)?;
     let data = args::data_dir(args)?;
-    let fleet = invitations::load_active_fleet(&data, &path)?;
+    let fleet = load_fleet(&data, &path)?;
     let period = requested_period(args, &fleet)?;
     let request = ReportRequest { unobserved, ..period };
     let report = requested_report(&data, &fleet.into(), args.positionals(), request, format)?;
@@ -82,6 +82,17 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
     }
     Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })
+}
+
+/// Loads the fleet file or, if it is rejected, the version that stays active in its place.
+fn load_fleet(data: &Path, path: &Path) -> error::Result<Fleet> {
+    invitations::load_active_fleet(data, path).or_else(|problems| {
+        let Some(fleet) = invitations::load_last_valid_fleet(data, path) else {
+            return Err(problems);
+        };
+        let _ = writeln!(io::stderr(), "{problems}\nthe report uses the file's last valid version");
+        Ok(fleet)
+    })
 }
 
 /// Builds the report on the targets that `patterns` select. If it is to be HTML and they select a

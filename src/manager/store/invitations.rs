@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::manager::{fleet_file, pins};
-use crate::model::config::{Contact, Fleet, FleetAgent};
+use crate::model::config::{Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::key::{self, Key};
 use crate::model::{KeyId, Name, Wall};
 use crate::sys::clock;
@@ -97,11 +97,21 @@ pub fn is_invited(data: &Path, agent: &FleetAgent) -> bool {
 /// have not joined yet are moved from the fleet's `agents` to its `invited` list.
 pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
     let now = clock::wall();
-    let mut fleet = fleet_file::read_with_catalogue(data, path, now)?;
+    Ok(activate(data, fleet_file::read_with_catalogue(data, path, now)?, now))
+}
+
+/// Like [`load_active_fleet`], but loads the version of the file that the manager applied last.
+/// Returns `None` if there is no usable copy of that version.
+pub(crate) fn load_last_valid_fleet(data: &Path, path: &Path) -> Option<Fleet> {
+    let now = clock::wall();
+    Some(activate(data, fleet_file::load_copy(data, path, KeyRule::Waived, now)?, now))
+}
+
+fn activate(data: &Path, mut fleet: Fleet, now: Wall) -> Fleet {
     fleet.set_invited(|agent| is_invited(data, agent));
     pins::assign(data, &mut fleet);
     fleet.update_catalogue(now);
-    Ok(fleet)
+    fleet
 }
 
 /// Returns whether the agent has an invitation that has not expired at `now`.
