@@ -387,6 +387,19 @@ fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
 }
 
 #[test]
+fn flapping_that_ends_an_announced_outage_says_that_the_site_is_back() {
+    let mut world = World::new(&["branch"], "");
+    for _ in 0..2 {
+        world.cut(0, 12);
+        world.run(60);
+    }
+    world.cut(0, 180);
+    let told = world.finish();
+    assert_starts(&told[..2], &["agent branch away", "branch is flapping"]);
+    assert!(told[1].contains("; agent branch is back, but further"), "{told:#?}");
+}
+
+#[test]
 fn an_outage_while_the_manager_was_stopped_is_announced_once_afterwards() {
     let mut world = World::new(&["branch"], "");
     world.is_manager_running = false;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::Board;
 use super::agents::{MAX_LISTED_NAMES, describe_path_fault};
 use super::blind_spots::NOT_DELIVERING;
-use super::rows::latest_result;
+use super::rows::{latest_failure, latest_result};
 use super::shared_agent::{VisibleTrouble, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
@@ -79,7 +79,9 @@ pub(super) fn describe_change(
         Some(subject) if change.is_past() => {
             describe_past_outage(name, change, zone_of(board, subject))
         }
-        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, audience, titles),
+        Some(SubjectIndex::Agent(agent)) => {
+            describe_agent(board, agent, change, audience, titles, now)
+        }
         Some(SubjectIndex::Certificate(target)) => {
             let zone = zone_of(board, SubjectIndex::Certificate(target));
             let status =
@@ -130,7 +132,7 @@ fn describe_target(
     let suffix = duration_suffix(change);
     match change.is.condition {
         Condition::Down => {
-            let cause = latest_result(&rows).map_or("", |last| &last.text);
+            let cause = latest_failure(&rows).map_or("", |last| &last.text);
             with_cause(&format!("{name} down {observers}"), cause)
         }
         Condition::Flapping => {
@@ -155,6 +157,7 @@ fn describe_agent(
     change: &Change,
     audience: &Selection,
     titles: &Titles,
+    now: Wall,
 ) -> String {
     let Change { was, is, .. } = change;
     let link = board.agents[agent].link.as_ref();
@@ -178,7 +181,7 @@ fn describe_agent(
             with_cause("away", if is_withheld { "" } else { error })
         }
         (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience, titles),
-        (Condition::Flapping, _) => return site_text::describe_flapping(board, agent, is.since),
+        (Condition::Flapping, _) => return site_text::describe_flapping(board, agent, change, now),
         (Condition::Trouble, _) => {
             match visible_trouble(&board.agents, &board.rows, &board.agents[agent].name, audience) {
                 VisibleTrouble::All => {

@@ -8,7 +8,7 @@
 use super::Board;
 use super::blind_spots::{BlindSpot, Visibility};
 use super::change_text::describe_change;
-use super::rows::latest_result;
+use super::rows::latest_failure;
 use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
@@ -383,7 +383,7 @@ impl AlertSource for BoardView<'_> {
         event.agents.retain(|agent| audience.has_agent(&agent.name));
         if matches!(event.is.condition, Condition::Down | Condition::Partly) {
             let failing = board.rows.agreeing(target, Condition::Down);
-            event.why = latest_result(&failing).and_then(|last| last.why);
+            event.why = latest_failure(&failing).and_then(|last| last.why);
         }
         event
     }
@@ -672,6 +672,17 @@ mod tests {
         assert_eq!(event.text, "web up from a, c (2 of 3) after 29s");
         assert_eq!(event.lasted().map(|d| d.as_secs()), Some(29));
         assert_eq!(event.why, None);
+    }
+
+    #[test]
+    fn a_target_that_has_answered_once_is_still_down_for_a_reason() {
+        let mut play = Play::new(&["a"], &["web"], "1");
+        play.rows(10, "a", "+ x x x +");
+        let view = BoardView { board: &play.board, now: at(52) };
+        let is = Condition::Down.since(at(20));
+        let event = view.event(Change::new(web(), Condition::Fine.since(at(10)), is));
+        assert_eq!(event.text, "web down from a: connect: timed out");
+        assert_eq!(event.why.map(|why| why.as_str()), Some("timeout"));
     }
 
     #[test]

@@ -102,10 +102,21 @@ pub(super) fn describe_line(board: &Board, agent: AgentNo, change: &Change, now:
     }
 }
 
-/// Describes a site that keeps going down.
-pub(super) fn describe_flapping(board: &Board, agent: AgentNo, since: Wall) -> String {
+/// Describes a site that keeps going down. If this takes the place of a recovery, it also says that
+/// the site is back.
+pub(super) fn describe_flapping(
+    board: &Board,
+    agent: AgentNo,
+    change: &Change,
+    now: Wall,
+) -> String {
     let name = &board.agents[agent].name;
-    match describe_outages_since(board, agent, since) {
+    let is_back = change.was.condition.is_site_outage() && !is_down(&board.agents[agent], now);
+    match describe_outages_since(board, agent, change.is.since) {
+        Some(causes) if is_back => format!(
+            "{name} is flapping: {causes}; agent {name} is back, but further short outages are not \
+             reported"
+        ),
         Some(causes) => {
             format!("{name} is flapping: {causes}; further short outages are not reported")
         }

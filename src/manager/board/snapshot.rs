@@ -437,6 +437,19 @@ impl AgentStatus {
         }
     }
 
+    /// Returns notes that say whether a connected agent's line is degraded, and whether it is the
+    /// backup line.
+    pub(crate) fn line_notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.is_connected() && self.line.state == LineState::Degraded {
+            notes.push("line degraded".to_string());
+        }
+        if self.is_connected() && self.line.is_backup == Some(true) {
+            notes.push("on the backup line".to_string());
+        }
+        notes
+    }
+
     /// Describes the packet loss at the agent's location, or returns `None` if it is unknown or
     /// below one percent.
     pub(crate) fn describe_loss(&self) -> Option<String> {
@@ -483,7 +496,9 @@ impl AgentStatus {
         }
         notes.extend(link.problems());
         notes.extend(self.blindness.iter().cloned());
-        if link.pending && link.rejected.is_none() {
+        // After a restart, the manager only learns an agent's revision when that connects.
+        let is_revision_known = link.connected || !link.revision.is_empty();
+        if link.pending && link.rejected.is_none() && is_revision_known {
             notes.push("configuration pending".to_string());
         }
         if let Some(ms) = link.clock_skew_ms() {

@@ -82,6 +82,8 @@ pub struct LiveRow {
     present: Option<Box<RowTimeline>>,
     /// The most recent result.
     pub last: Option<RowResult>,
+    /// The target's most recent failure before `last`.
+    earlier_failure: Option<Box<RowResult>>,
     /// The certificate that the target last presented, if it uses TLS.
     pub certificate: Option<Certificate>,
     /// The address that the target's host name last resolved to.
@@ -297,6 +299,9 @@ impl LiveRow {
 
     fn set_last(&mut self, result: RowResult) {
         let was_waiting = self.is_waiting();
+        if self.last_probe_failed() {
+            self.earlier_failure = self.last.take().map(Box::new);
+        }
         self.last = Some(result);
         // Force a re-evaluation when a heartbeat target starts or stops waiting for its job's first
         // check-in. The target's state can be unknown both before and after, so the timeline alone
@@ -499,4 +504,13 @@ fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
 /// Returns the most recent result of any of the agent-target pairs in `rows`.
 pub fn latest_result<'r>(rows: &[&'r LiveRow]) -> Option<&'r RowResult> {
     rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
+}
+
+/// Returns the most recent failure of any of `rows`. It explains why they are down even after a
+/// first success, which is not yet a recovery.
+pub fn latest_failure<'r>(rows: &[&'r LiveRow]) -> Option<&'r RowResult> {
+    let failures = rows.iter().filter_map(|row| {
+        row.last.as_ref().filter(|last| last.why.is_some()).or(row.earlier_failure.as_deref())
+    });
+    failures.max_by_key(|failure| failure.at)
 }

@@ -25,7 +25,7 @@ use crate::model::record::{Body, Record};
 use crate::model::{Certificate, Name, Rules, Sample, Target, Wall};
 
 pub use live_row::RowState;
-pub(super) use live_row::{LiveRow, RowResult, latest_result};
+pub(super) use live_row::{LiveRow, RowResult, latest_failure, latest_result};
 
 /// The rows of the fleet, and their timelines.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::base::text::{format_list, with_cause};
 use crate::manager::board::agents::MAX_LISTED_NAMES;
 use crate::manager::board::announced::Announced;
-use crate::manager::board::rows::{LiveRow, Rows, latest_result};
+use crate::manager::board::rows::{LiveRow, Rows, latest_failure};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
@@ -103,7 +103,7 @@ pub(in crate::manager::board) fn describe_partial_outage(
 ) -> String {
     let failing = rows.agreeing(target, Condition::Down);
     if !failing.is_empty() {
-        let cause = latest_result(&failing).map_or("", |last| &last.text);
+        let cause = latest_failure(&failing).map_or("", |last| &last.text);
         return with_cause(&format!("not from {}", agent_names(&failing, audience)), cause);
     }
     format!(

@@ -206,7 +206,7 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
 
     let mut lines = Vec::new();
     for agent in agents {
-        let notes = agent.notes(snapshot.now).join(", ");
+        let notes = [agent.notes(snapshot.now), agent.line_notes()].concat().join(", ");
         if !notes.is_empty() {
             lines.push(format!("{} {notes}", agent.name));
         }

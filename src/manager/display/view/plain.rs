@@ -141,6 +141,7 @@ fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
         state.push("connected".to_string());
     }
     state.extend(agent.notes(now));
+    state.extend(agent.line_notes());
     state.extend(agent.describe_loss());
     [agent.name.to_string(), ago(last_seen, now), revision.to_string(), state.join(", ")]
 }

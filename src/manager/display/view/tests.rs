@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::manager::board::LinkState;
+use crate::manager::evaluate::site::LineState;
 use crate::manager::silences::Cause;
 use crate::manager::silences::Muted;
 use crate::model::config::{KeyRule, parse_fleet};
@@ -421,6 +422,27 @@ fn the_short_status_has_a_line_per_site_and_details_only_for_problems() {
                     {"name": "db", "address": "h:3", "group": "home"}]}"#;
     let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     golden("status-short.txt", &short_tables(&troubled().snapshot(NOW), &fleet, &[], &[], 100));
+}
+
+#[test]
+fn status_and_the_live_view_show_a_degraded_line_and_a_backup_line() {
+    let mut snapshot = home().snapshot(NOW);
+    snapshot.agents[0].line.state = LineState::Degraded;
+    snapshot.agents[1].line.is_backup = Some(true);
+    let status = tables(&snapshot, &[], &[], usize::MAX);
+    assert!(status.contains("connected, line degraded"), "{status}");
+    assert!(status.contains("connected, on the backup line"), "{status}");
+    let notes = agent_notes(&snapshot, 5).join("\n");
+    assert!(notes.contains(" line degraded") && notes.contains(" on the backup line"), "{notes}");
+}
+
+#[test]
+fn no_configuration_is_pending_for_an_agent_that_has_been_away_since_the_start() {
+    let mut board = home();
+    let away = LinkState { since: ago(20), pending: true, ..LinkState::default() };
+    board.set_link(&name("attic"), away, ago(20));
+    let status = tables(&board.snapshot(NOW), &[], &[], usize::MAX);
+    assert!(status.contains("away 20s") && !status.contains("pending"), "{status}");
 }
 
 #[test]
