@@ -290,7 +290,7 @@ impl Shared {
             let up =
                 targets.iter().find(|pattern| all_up(pattern, &fleet, |name| board.is_up(name)));
             if let Some(up) = up {
-                return Err(Error::new(format!("{up} is up: give a duration with --for")));
+                return Err(Error::new(format!("{up} is up: use --for without --until-up")));
             }
         }
         self.replace_silences(silences, format!("{confirmation}{log_suffix}"))?;

@@ -66,6 +66,7 @@ Commands (each with --help):
   invite      let an agent join
   revoke      remove an agent and revoke its key
   validate    check a fleet file
+  reload      make the running manager apply its fleet file now
   keygen      generate keys for the links to agents",
     free_max: 0,
 };
