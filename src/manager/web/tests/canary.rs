@@ -587,7 +587,7 @@ impl<'w> World<'w> {
         let period = Span { from: NOW, until: core.now() };
         for (index, customer) in CUSTOMERS.into_iter().enumerate() {
             let pattern = format!("group:{customer}");
-            let selection = select_past(&[pattern.clone()], &fleet).unwrap();
+            let selection = select_past(std::slice::from_ref(&pattern), &fleet).unwrap();
             let request = ReportRequest::new(period, period.until, fleet.zone_of(None));
             let report = report::build(core.data(), &fleet, request, &selection).unwrap();
             for format in Format::ALL {

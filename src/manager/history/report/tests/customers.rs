@@ -25,9 +25,11 @@ fn fleet_after(edits: &[(u64, String)]) -> Arc<Fleet> {
     Arc::new(fleet)
 }
 
-/// Writes a result of each target every ten seconds. Its function says whether it was down that
-/// many seconds ago.
-fn probed(targets: &[(&str, fn(u64) -> bool)]) -> tempfile::TempDir {
+/// Returns whether a target was down the given number of seconds ago.
+type WasDown = fn(u64) -> bool;
+
+/// Writes a result of each target every ten seconds.
+fn probed(targets: &[(&str, WasDown)]) -> tempfile::TempDir {
     let data = tempfile::tempdir().unwrap();
     let mut history = history(data.path(), 7, "attic");
     for left in (1..=120).rev().map(|step| step * 10) {

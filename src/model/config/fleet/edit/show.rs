@@ -301,7 +301,7 @@ fn key_changes(entry: &Selector, old: &[WrittenKey], new: &[WrittenKey]) -> Vec<
 pub(crate) fn describe_problem(text: &str, problem: &Problem) -> String {
     let Problem { path, text: message, .. } = problem;
     match locate(text, path) {
-        Some((entry, key)) if key.is_empty() => format!("{entry}: {message}"),
+        Some((entry, "")) => format!("{entry}: {message}"),
         Some((entry, key)) => format!("{entry}: {key}: {message}"),
         None if path.is_empty() => message.clone(),
         None => format!("{path}: {message}"),
