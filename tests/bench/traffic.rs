@@ -8,17 +8,17 @@ use crate::table::Table;
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bench/traffic.py");
 const MONTHLY: &str = "MB a month";
 
-/// The script's name for each figure, its description, its unit and its limit.
+/// The script's name for each figure, its description, its unit and its reference.
 const FIGURES: [(&str, &str, &str, f64); 9] = [
-    ("idle", "an agent without targets", MONTHLY, 250.0),
-    ("batched", "20 LAN targets, --flush 10s", MONTHLY, 500.0),
-    ("prompt", "20 LAN targets, default --flush", MONTHLY, 1_600.0),
-    ("backlog", "a TCP result in a backlog", "bytes", 40.0),
-    ("tcp", "a TCP probe", "bytes", 425.0),
-    ("ping", "a ping probe", "bytes", 210.0),
-    ("dns", "a DNS probe", "bytes", 172.0),
-    ("http", "an HTTP probe of 1 kB", "bytes", 2_150.0),
-    ("https", "an HTTPS probe of 1 kB", "bytes", 5_350.0),
+    ("idle", "an agent without targets", MONTHLY, 166.0),
+    ("batched", "20 LAN targets, --flush 10s", MONTHLY, 392.0),
+    ("prompt", "20 LAN targets, default --flush", MONTHLY, 1_320.0),
+    ("backlog", "a TCP result in a backlog", "bytes", 27.5),
+    ("tcp", "a TCP probe", "bytes", 335.0),
+    ("ping", "a ping probe", "bytes", 168.0),
+    ("dns", "a DNS probe", "bytes", 138.0),
+    ("http", "an HTTP probe of 1 kB", "bytes", 1_720.0),
+    ("https", "an HTTPS probe of 1 kB", "bytes", 4_200.0),
 ];
 
 pub fn traffic(dir: &Dir, table: &mut Table) {
@@ -32,10 +32,10 @@ pub fn traffic(dir: &Dir, table: &mut Table) {
         .expect("run unshare");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let printed = String::from_utf8_lossy(&output.stdout);
-    for (name, what, unit, limit) in FIGURES {
+    for (name, what, unit, reference) in FIGURES {
         let value = printed.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         let value =
             value.and_then(|value| value.parse().ok()).expect("the script prints each figure");
-        table.at_most(&format!("traffic: {what}"), unit, limit, value);
+        table.at_most(&format!("traffic: {what}"), unit, reference, value);
     }
 }
