@@ -11,11 +11,14 @@ cannot() {
     echo "$suite: $*"
     exit 1
 }
+is_installed() { dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q ' installed$'; }
+# A command of the same name will do, unless it comes from NAME-bin, which lacks the package's configuration.
+is_available() { is_installed "$1" || { command -v "$1" >/dev/null && ! is_installed "$1-bin"; }; }
 suite=$1 lacking=
 for need in $needs; do
     case $need in
     root | namespaces | mounts) ;;
-    *) command -v "$need" >/dev/null || dpkg-query -W -f '${Status}' "$need" 2>/dev/null | grep -q ' installed$' || lacking="$lacking $need" ;;
+    *) is_available "$need" || lacking="$lacking $need" ;;
     esac
 done
 
