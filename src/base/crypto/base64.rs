@@ -8,17 +8,22 @@ use super::hmac::constant_time_eq;
 /// Appends the base64 encoding of `bytes` to `out`.
 pub fn base64_encode(bytes: &[u8], out: &mut Vec<u8>) {
     let start = out.len();
-    out.resize(start + bytes.len().div_ceil(3) * 4, b'=');
+    out.resize(start + bytes.len().div_ceil(3) * 4, 0);
     let whole = bytes.chunks_exact(3);
     let rest = whole.remainder();
     let mut groups = out[start..].chunks_exact_mut(4);
     for (triple, group) in whole.zip(&mut groups) {
-        group.copy_from_slice(&encode_group([triple[0], triple[1], triple[2]]));
+        group.copy_from_slice(&to_sextets([triple[0], triple[1], triple[2]]));
     }
     if let (Some(group), [first, ..]) = (groups.next(), rest) {
-        let last = encode_group([*first, rest.get(1).copied().unwrap_or(0), 0]);
-        group[..=rest.len()].copy_from_slice(&last[..=rest.len()]);
+        group.copy_from_slice(&to_sextets([*first, rest.get(1).copied().unwrap_or(0), 0]));
     }
+    // This is a pass of its own, so that the compiler can vectorise it.
+    let (letters, padding) = out[start..].split_at_mut((bytes.len() * 4).div_ceil(3));
+    for letter in letters {
+        *letter = encode_sextet(*letter);
+    }
+    padding.fill(b'=');
 }
 
 /// Returns the base64 encoding of `bytes`.
@@ -28,9 +33,8 @@ pub fn base64_string(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-fn encode_group([first, second, third]: [u8; 3]) -> [u8; 4] {
-    let word = u32::from_be_bytes([0, first, second, third]);
-    [18, 12, 6, 0].map(|shift| encode_sextet((word >> shift) as u8 & 0x3f))
+fn to_sextets([first, second, third]: [u8; 3]) -> [u8; 4] {
+    [first >> 2, (first << 4 | second >> 4) & 0x3f, (second << 2 | third >> 6) & 0x3f, third & 0x3f]
 }
 
 /// Decodes `text` and appends the bytes to `out`.

@@ -125,15 +125,19 @@ macro_rules! compression {
                     .wrapping_add(words[t - 7]);
             }
             let [mut a, mut b, mut c, mut d, mut e, mut f, mut g, mut h] = *state;
-            for (t, word) in words.into_iter().enumerate() {
-                let choice = (e & f) ^ (!e & g);
-                let constant: $word = $constant(t);
-                let t1 = h.wrapping_add(big_sigma(e, big1)).wrapping_add(choice);
-                let t1 = t1.wrapping_add(constant).wrapping_add(word);
-                let majority = (a & b) ^ (a & c) ^ (b & c);
-                (h, g, f, e) = (g, f, e, d.wrapping_add(t1));
-                (d, c, b, a) =
-                    (c, b, a, t1.wrapping_add(big_sigma(a, big0)).wrapping_add(majority));
+            // The compiler unrolls the inner loop, after which the eight variables needn't be moved.
+            for group in 0..$rounds / 8 {
+                for round in 0..8 {
+                    let t = group * 8 + round;
+                    let choice = (e & f) ^ (!e & g);
+                    let constant: $word = $constant(t);
+                    let t1 = h.wrapping_add(big_sigma(e, big1)).wrapping_add(choice);
+                    let t1 = t1.wrapping_add(constant).wrapping_add(words[t]);
+                    let majority = (a & b) ^ (a & c) ^ (b & c);
+                    (h, g, f, e) = (g, f, e, d.wrapping_add(t1));
+                    (d, c, b, a) =
+                        (c, b, a, t1.wrapping_add(big_sigma(a, big0)).wrapping_add(majority));
+                }
             }
             for (word, add) in state.iter_mut().zip([a, b, c, d, e, f, g, h]) {
                 *word = word.wrapping_add(add);

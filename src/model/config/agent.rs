@@ -8,10 +8,10 @@ use std::sync::Arc;
 use super::http::http_key;
 use super::kind_keys::{address_key, answer_key, check_kind};
 use super::parse_context::{ParseContext, Problem, Problems, parse};
-use super::schema::{Entry, Keys, to_compact_json};
+use super::schema::{Entry, Keys, non_default_members};
 use super::script::{check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
-use crate::base::json::quote;
+use crate::base::json::{self, quote};
 use crate::base::secret::Secret;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressFilter, format_duration};
@@ -79,7 +79,27 @@ fn zone_keys(keys: &mut Keys<'_, '_>, zone: &mut Option<Zone>) {
 /// Serializes an agent's configuration as compact JSON. The output is deterministic and preserves
 /// the order of `targets`.
 pub fn agent_config_json(targets: &[Target]) -> String {
-    format!("{{\"targets\":{}}}", to_compact_json(targets.iter().cloned()))
+    // Consecutive targets mostly have the same settings, which are then serialized only once.
+    let runs = || targets.chunk_by(|a, b| a.terms == b.terms);
+    let mut out = String::from("{\"targets\":[");
+    for (run, members) in runs().zip(non_default_members(runs().map(|run| run[0].clone()))) {
+        for target in run {
+            if !out.ends_with('[') {
+                out.push(',');
+            }
+            json::object(&mut out, |object| {
+                for (key, json) in &members {
+                    match *key {
+                        "name" => object.str(key, target.name.as_str()),
+                        "address" => object.str(key, &target.full_address().to_string()),
+                        _ => object.raw(key, json),
+                    };
+                }
+            });
+        }
+    }
+    out.push_str("]}");
+    out
 }
 
 /// Parses and validates the output of [`agent_config_json`].
