@@ -108,30 +108,39 @@ impl Report {
     /// during the period, because their uptime covers only that time.
     fn describe_partial_coverage(&self) -> Vec<String> {
         let period_ms = span_ms(Span { from: self.since, until: self.until });
-        let mut rows_by_time: BTreeMap<Vec<Span>, Vec<Row<'_>>> = BTreeMap::new();
+        let mut rows_by_spans: BTreeMap<Vec<Span>, Vec<Row<'_>>> = BTreeMap::new();
         for row in self.rows() {
             if row.part.existed.total_ms() + LISTED_MIN_MS <= period_ms {
-                rows_by_time.entry(row.part.existed.iter().collect()).or_default().push(row);
+                rows_by_spans.entry(row.part.existed.iter().collect()).or_default().push(row);
+            }
+        }
+        // Spans that differ only by seconds have the same description.
+        let mut rows_by_time: Vec<(Vec<String>, Vec<Row<'_>>)> = Vec::new();
+        for (spans, rows) in rows_by_spans {
+            let times: Vec<String> = spans.iter().map(|span| self.describe_span(*span)).collect();
+            match rows_by_time.iter_mut().take(COVERAGES_LISTED_MAX).find(|(t, _)| *t == times) {
+                Some((_, same_time)) => same_time.extend(rows),
+                None => rows_by_time.push((times, rows)),
             }
         }
 
         let mut sentences = Vec::new();
-        for (spans, rows) in rows_by_time.iter().take(COVERAGES_LISTED_MAX) {
+        for (times, rows) in rows_by_time.iter().take(COVERAGES_LISTED_MAX) {
             let targets = if rows.iter().any(|row| row.target.has_moved()) {
                 let titles: Vec<String> = rows.iter().map(|row| self.row_title(*row)).collect();
                 format_list(&titles, TARGETS_LISTED_MAX)
             } else {
                 self.list_targets(rows.iter().map(|row| row.target.name.as_str()))
             };
-            let times: Vec<String> = spans.iter().map(|span| self.describe_span(*span)).collect();
             sentences.push(if times.is_empty() {
                 format!("Not monitored in this period: {targets}.")
             } else {
-                let times = format_list(&times, COVERAGES_LISTED_MAX);
+                let times = format_list(times, COVERAGES_LISTED_MAX);
                 format!("Monitored for only part of this period: {targets}, {times}.")
             });
         }
-        let others: usize = rows_by_time.values().skip(COVERAGES_LISTED_MAX).map(Vec::len).sum();
+        let unlisted = rows_by_time.iter().skip(COVERAGES_LISTED_MAX);
+        let others: usize = unlisted.map(|(_, rows)| rows.len()).sum();
         if others > 0 {
             let others = pluralize(others, "more target");
             sentences.push(format!("Monitored for only part of this period: {others}."));

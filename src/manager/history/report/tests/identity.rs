@@ -143,6 +143,15 @@ fn a_report_names_the_targets_that_it_covers_only_in_part() {
     let part = finished_report(&moved, "bolt");
     let expected = "Monitored for only part of this period: web, from 24 Nov 2026 19:47 UTC.";
     assert_eq!(part.caveats(), [expected]);
+
+    let same_minute = edited(&[
+        (2_000, "web w:80 acme, db d:80 acme"),
+        (800, "web w:80 bolt, db d:80 acme"),
+        (799, "web w:80 bolt, db d:80 bolt"),
+    ]);
+    let mut caveats = finished_report(&same_minute, "bolt").caveats();
+    caveats.retain(|caveat| caveat.starts_with("Monitored"));
+    assert_eq!(caveats, [expected.replace("web", "web, db")]);
 }
 
 #[test]
