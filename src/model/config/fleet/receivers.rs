@@ -162,7 +162,9 @@ impl Entry for AlertRule {
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
         keys.describe("time between reminders while a problem lasts, and between `alive` messages");
         keys.duration("repeat", &mut self.repeat, REPEAT);
-        keys.describe("time to collect changes into one message; shorter outages are not reported");
+        keys.describe(
+            "time to collect changes into one message; shorter outages are usually left out",
+        );
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
         keys.describe("daily hours, in the fleet's zone, in which messages except `alive` wait");
         keys.text::<QuietHours>("quiet", &mut self.quiet, "times such as \"22:00-07:00\"");
