@@ -3,8 +3,8 @@
 #   remapped RUSTC DIR       writes DIR/rustc, a script that runs RUSTC with the options, and prints its path
 remapped() {
     mkdir -p "$2"
-    places=
-    for place in "$PWD=tcpmon" "${CARGO_HOME:-$HOME/.cargo}=cargo" "$("$1" --print sysroot)/lib/rustlib/src=rust"; do
+    places= source=$("$1" --print sysroot)/lib/rustlib/src
+    for place in "$PWD=tcpmon" "${CARGO_HOME:-$HOME/.cargo}=cargo" "$source=rust" "$source/rust/library=rust"; do
         places="$places --remap-path-prefix='$place'"
     done
     printf '#!/bin/sh\nexec %s "$@"%s\n' "'$1'" "$places" >"$2/rustc.new"

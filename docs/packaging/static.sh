@@ -31,11 +31,19 @@ esac
 
 # Outline repeated instruction sequences, which saves 17 KiB on x86-64. LLVM does this by default on ARM.
 compact="-C llvm-args=-enable-machine-outliner"
+# Values that are hoisted out of loops mostly end up on the stack, which costs 10 KiB. Panics need no column number.
+compact="$compact -C llvm-args=-disable-machine-licm -Z location-detail=file,line"
+features=optimize_for_size
+if [ "$(rustc -V | cut -d . -f 2)" -ge 95 ]; then
+    # Merge functions that differ only in constants (12 KiB), and leave out std's demangler for backtraces (17 KiB).
+    compact="$compact -C llvm-args=-enable-global-merge-func" features=$features,backtrace-trace-only
+fi
 # Addressing local variables through the frame pointer takes shorter instructions on x86-64, which saves 12 KiB more.
-# That works only in small stack frames, so don't inline functions that have a large one.
-case $target in x86_64-*) compact="$compact -C force-frame-pointers=yes -C llvm-args=-inline-max-stacksize=96" ;; esac
+# That works only in small stack frames, so don't inline functions that have a large one. Calls that bypass the
+# GOT are shorter too.
+case $target in x86_64-*) compact="$compact -Z plt=yes -C force-frame-pointers=yes -C llvm-args=-inline-max-stacksize=96" ;; esac
 small="-C force-unwind-tables=no -C link-arg=-Tdocs/packaging/static.ld"
-unstable=RUSTC_BOOTSTRAP=1 std="-Z build-std=std,panic_abort -Z build-std-features=optimize_for_size"
+unstable=RUSTC_BOOTSTRAP=1 std="-Z build-std=std,panic_abort -Z build-std-features=$features"
 if [ "${STD:-}" = rustup ] && rustup target add "$target" >&2; then
     unstable= std= rustc=$(rustup which rustc) out=$PWD/target/remote linker=rust-lld flags=
 elif said=$(rustup target add "$target" 2>&1 && rustup component add rust-src 2>&1); then
@@ -49,6 +57,7 @@ else
     [ -n "$zig" ] || { echo "static: $target: $said" >&2; exit 1; }
     echo "static: using Debian's Rust and zig, because rustup failed: $said" >&2
     . docs/packaging/debian-rust.sh
+    std=${std%,backtrace-trace-only}
     rustc=$cache/rustc out=$cache/static linker=$cache/zig-$target flags="$small -C link-self-contained=no"
     [ -d "$cache/zig/ziglang" ] || python3 -m pip install -q --no-deps --target "$cache/zig" ziglang==0.13.0.post1 >&2
     printf '#!/bin/sh\nexport ZIG_GLOBAL_CACHE_DIR=%s ZIG_LOCAL_CACHE_DIR=%s\nexec %s cc -target %s "$@"\n' \

@@ -106,7 +106,7 @@ impl Session {
     /// Reads and handles messages until the session ends, and returns the reason that it ended.
     pub(crate) fn read(&self, reader: &mut ChannelReader) -> String {
         loop {
-            match reader.wait(Mono(u64::MAX), "manager") {
+            match reader.receive(Mono(u64::MAX), "manager") {
                 Ok(true) => {
                     if let Err(reason) = self.handle_line(reader.line()) {
                         return reason;

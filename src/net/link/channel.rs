@@ -117,8 +117,9 @@ impl ChannelReader {
         Ok(true)
     }
 
-    /// Like [`ChannelReader::wait`], but leaves a compact line as it is.
-    fn receive(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
+    /// Like [`ChannelReader::wait`], but leaves a compact line as it is. This suffices for an agent,
+    /// which is then built without the code that restores such lines.
+    pub(crate) fn receive(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
         let idle_timeout = Duration::from_secs(IDLE_TIMEOUT_S);
         self.stream().deadline = until.min(self.stream().last_received.after(idle_timeout));
         match self.lines.read_line() {

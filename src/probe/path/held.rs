@@ -71,14 +71,50 @@ impl<T> Held<T> {
     }
 }
 
+/// The held results of each target that has any, sorted by target. A `BTreeMap` would add 6 KiB to
+/// the static agent, and there are at most about [`HELD_MAX`] entries.
+#[derive(Debug)]
+pub(super) struct HeldQueues<T>(Vec<(usize, VecDeque<Held<T>>)>);
+
+impl<T> HeldQueues<T> {
+    pub fn new() -> HeldQueues<T> {
+        HeldQueues(Vec::new())
+    }
+
+    fn search(&self, target: usize) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&target, |(target, _)| *target)
+    }
+
+    fn get(&self, target: usize) -> Option<&VecDeque<Held<T>>> {
+        Some(&self.0[self.search(target).ok()?].1)
+    }
+
+    fn remove(&mut self, target: usize) -> Option<VecDeque<Held<T>>> {
+        Some(self.0.remove(self.search(target).ok()?).1)
+    }
+
+    /// Returns the queue of `target`, which is added if necessary.
+    fn queue(&mut self, target: usize) -> &mut VecDeque<Held<T>> {
+        let index = self.search(target).unwrap_or_else(|index| {
+            self.0.insert(index, (target, VecDeque::new()));
+            index
+        });
+        &mut self.0[index].1
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &Held<T>> {
+        self.0.iter().flat_map(|(_, queue)| queue)
+    }
+}
+
 impl<T> PathMonitor<T> {
     /// Returns the probe results that are held back until their cause is known.
     pub fn held(&self) -> impl Iterator<Item = &T> {
-        self.held.values().flatten().map(|held| &held.result)
+        self.held.iter().map(|held| &held.result)
     }
 
     pub(super) fn take_held(&mut self, target: usize) -> Vec<T> {
-        let Some(queue) = self.held.remove(&target) else {
+        let Some(queue) = self.held.remove(target) else {
             return Vec::new();
         };
         self.held_count -= queue.len();
@@ -96,7 +132,7 @@ impl<T> PathMonitor<T> {
         scope: AddressScope,
         after: Option<Mono>,
     ) -> Option<Mono> {
-        let failures = self.held.values().flatten().filter(|held| {
+        let failures = self.held.iter().filter(|held| {
             held.response == Response::Unanswered
                 && held.scope >= scope
                 && Some(held.started) > after
@@ -107,7 +143,7 @@ impl<T> PathMonitor<T> {
     /// Records a probe result immediately if it is already clear whether the agent's own network
     /// affected it. Otherwise, buffers the result until that is known.
     pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>, now: Mono) {
-        if !self.held.contains_key(&target) {
+        if self.held.get(target).is_none() {
             if let Some(is_excused) = self.obvious_verdict(target, &held) {
                 self.release(target, held, is_excused);
                 return;
@@ -116,7 +152,7 @@ impl<T> PathMonitor<T> {
         if held.response == Response::Unanswered {
             self.last_failed = target;
         }
-        self.held.entry(target).or_default().push_back(held);
+        self.held.queue(target).push_back(held);
         self.held_count += 1;
         self.held_changes += 1;
         self.evaluate_at = Some(now);
@@ -182,7 +218,7 @@ impl<T> PathMonitor<T> {
     /// test the network.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
-        for (target, mut queue) in std::mem::take(&mut self.held) {
+        for (target, mut queue) in std::mem::take(&mut self.held.0) {
             // Another interruption may follow before the results in front have been released.
             for held in &mut queue {
                 let candidates = self.interruptions_at(held).chain(held.interruption);
@@ -200,7 +236,7 @@ impl<T> PathMonitor<T> {
                 }
                 let Some(is_excused) = verdict else {
                     queue.push_front(held);
-                    self.held.insert(target, queue);
+                    *self.held.queue(target) = queue;
                     break;
                 };
                 self.held_count -= 1;
@@ -210,7 +246,7 @@ impl<T> PathMonitor<T> {
         }
 
         for target in std::mem::take(&mut self.newly_held) {
-            let Some(held) = self.held.get(&target).and_then(VecDeque::back) else { continue };
+            let Some(held) = self.held.get(target).and_then(VecDeque::back) else { continue };
             if held.response == Response::Unanswered {
                 self.lan.wants_witnesses |= self.lan.answered < Some(held.started);
                 self.line.wants_witnesses |=

@@ -76,12 +76,21 @@ impl Count {
         if observed <= rate {
             return 0.0;
         }
-        let mut evidence = self.lost as f64 * (observed / rate).ln();
+        let mut evidence = self.lost as f64 * ln(observed / rate);
         if self.lost < self.sent {
-            evidence += (self.sent - self.lost) as f64 * ((1.0 - observed) / (1.0 - rate)).ln();
+            evidence += (self.sent - self.lost) as f64 * ln((1.0 - observed) / (1.0 - rate));
         }
         evidence
     }
+}
+
+/// Returns the natural logarithm of a positive number. [`f64::ln`] would add 5 KiB of tables to the
+/// static agent.
+fn ln(x: f64) -> f64 {
+    // Each square root halves the logarithm. Close to 1, it is about 2 (x - 1) / (x + 1).
+    const HALVINGS: u32 = 20;
+    let root = (0..HALVINGS).fold(x, |root, _| root.sqrt());
+    f64::from(1_u32 << HALVINGS) * (2.0 - 4.0 / (root + 1.0))
 }
 
 /// The recent packets to all points, in the order in which they were sent.
@@ -355,6 +364,13 @@ impl CommonLoss {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_logarithm_agrees_with_that_of_std() {
+        for x in [1e-9_f64, 0.001, 0.5, 0.999, 1.0, 1.001, 2.0, 10.0, 1e3, 1e9] {
+            assert!((ln(x) - x.ln()).abs() < 1e-8, "{x}: {}", ln(x));
+        }
+    }
 
     /// Returns the common loss of points whose packets are `.` (answered) or `x` (lost). Each point
     /// is sent one packet a second.

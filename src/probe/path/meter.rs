@@ -369,8 +369,8 @@ impl LineMeter {
 
         let mut candidates: Vec<_> = self.hosts().filter(|(_, host)| host.may_ping(now)).collect();
         if pace.is_some() || is_fast {
-            candidates.sort_by_key(|(point, host)| {
-                (self.is_worse[*point], self.recent_losses[*point], host.pinged_at)
+            candidates.sort_unstable_by_key(|(point, host)| {
+                (self.is_worse[*point], self.recent_losses[*point], host.pinged_at, *point)
             });
         }
         let points: Vec<usize> = candidates.into_iter().map(|(point, _)| point).collect();

@@ -25,7 +25,7 @@ mod provider;
 mod reference;
 mod trace;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ use crate::model::{Mono, PathEvidence};
 pub(crate) use blockade::is_web_port;
 use blockade::{Blockade, Circumstances, Responses};
 use decision::{Evidence, Reference, Tally, Verdict, decide};
-use held::Held;
+use held::{Held, HeldQueues};
 pub(crate) use line::LineState;
 use meter::LineMeter;
 pub(crate) use meter::{FirstPacket, Quality};
@@ -219,7 +219,7 @@ pub(crate) struct PathMonitor<T> {
 
     /// The probe results that are being held back until their cause is known, keyed by target
     /// index. Each queue is ordered oldest first.
-    held: BTreeMap<usize, VecDeque<Held<T>>>,
+    held: HeldQueues<T>,
     held_count: usize,
     /// A counter that is incremented whenever the set of held-back probe results changes.
     pub held_changes: u64,
@@ -278,7 +278,7 @@ impl<T> PathMonitor<T> {
             own_addresses: Vec::new(),
             uses_network: false,
             addresses_due: Mono(0),
-            held: BTreeMap::new(),
+            held: HeldQueues::new(),
             held_count: 0,
             held_changes: 0,
             newly_held: Vec::new(),

@@ -397,7 +397,7 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
         Some(SegmentName { name, order, epoch, first })
     });
     let mut names: Vec<SegmentName> = named.collect();
-    names.sort_by_key(|s| (s.order, s.epoch, s.first));
+    names.sort_unstable_by_key(|s| (s.order, s.epoch, s.first));
     Ok(names)
 }
 

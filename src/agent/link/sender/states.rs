@@ -83,10 +83,14 @@ impl StateQueue {
         urgent_max: usize,
         total_max: usize,
     ) -> (u64, Vec<TargetNow>) {
-        let from_urgent = self.urgent.len().min(urgent_max);
-        let from_round = self.round.len().min(total_max.saturating_sub(from_urgent));
-        let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
-        names.extend(self.round.drain(..from_round));
+        let is_in_round = !self.round.is_empty();
+        let mut names = Vec::new();
+        for (queue, max) in [(&mut self.urgent, urgent_max), (&mut self.round, total_max)] {
+            while names.len() < max {
+                let Some(name) = queue.pop_front() else { break };
+                names.push(name);
+            }
+        }
 
         // Fetch the states of the dequeued targets as of the latest record, `seq`. The manager will
         // assume that it is being told about every change up to `seq`, so also queue any other
@@ -95,7 +99,7 @@ impl StateQueue {
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
 
-        if from_round > 0 && self.round.is_empty() {
+        if is_in_round && self.round.is_empty() {
             let now = clock::mono();
             let round_duration = now.since(self.round_started);
             // The states of all targets have now been sent. Pause in proportion to how long that

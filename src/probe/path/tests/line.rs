@@ -2,6 +2,8 @@
 //!
 //! `TCPMON_LINE_SEEDS` sets the number of runs behind each statistical claim.
 
+use std::collections::BTreeMap;
+
 use super::*;
 use crate::model::line::{LineQuality, LineSettings, LossThreshold};
 use crate::sim::setting;
