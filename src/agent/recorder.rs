@@ -53,8 +53,8 @@ struct LatestResult {
     /// Why the latest probe failed, or `None` if it succeeded.
     failure: Option<Box<Failure>>,
     /// How many more of this target's results to send to managers urgently. The countdown restarts
-    /// when the target switches between success and failure, or when a heartbeat check fails for a
-    /// new reason.
+    /// when the target switches between success and failure, when it may switch between fast and
+    /// slow, or when a heartbeat check fails for a new reason.
     unsettled: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<Box<(Tls, Mono)>>,
@@ -132,6 +132,11 @@ impl Recorder {
         rows.reserve(count.saturating_sub(rows.len()));
     }
 
+    /// Sets the latencies above which any of the targets is slow, in ascending order.
+    pub(crate) fn set_slow_limits(&self, us: Vec<u64>) {
+        lock(&self.table).routine.slow_limits_us = us;
+    }
+
     /// Records an event other than a probe result.
     pub fn record_event(&self, at: Wall, body: &Body) {
         if let Body::Began { target, .. } | Body::Ended { target, .. } = body {
@@ -174,6 +179,11 @@ impl Recorder {
         }
 
         let at = sample.at;
+        if let Some(previous) = &mut row {
+            if sample.ok() && table.routine.crosses_slow_limit(previous.us, sample.us) {
+                previous.unsettled = UNSETTLED_RESULTS;
+            }
+        }
         let trend = trend_of(&sample, row.as_deref());
         let patience = table.routine.patience(&sample, trend, target, started, clock::mono());
         let body = Body::Result(sample);

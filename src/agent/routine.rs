@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::model::{Mono, ProbeSettings, Sample};
+use crate::model::{INITIAL_RTO_US, Measurement, Mono, ProbeSettings, Sample};
 
 /// After a target has started or stopped failing, no result waits for this long. The manager needs
 /// the next results of other targets too, because it holds an alert for up to a minute until a
@@ -17,7 +17,7 @@ const PROMPT_AFTER_CHANGE: Duration = Duration::from_secs(60);
 pub(super) enum Trend {
     /// It is a success after a failure, or the reverse.
     Changed,
-    /// It is the target's first result, or one of those that confirm a change.
+    /// It is the target's first result, may make the target slow or fast, or confirms a change.
     Unsettled,
     Steady,
 }
@@ -26,9 +26,18 @@ pub(super) enum Trend {
 pub(super) struct Routine {
     /// No result of a probe that starts before this time waits.
     prompt_until: Mono,
+    /// The latencies above which any of the targets is slow.
+    pub slow_limits_us: Vec<u64>,
 }
 
 impl Routine {
+    /// Returns whether a limit lies between the latencies of two results. The agent doesn't know
+    /// which limit belongs to which target.
+    pub fn crosses_slow_limit(&self, before_us: u64, after_us: u64) -> bool {
+        let exceeded = |us: u64| self.slow_limits_us.partition_point(|limit| *limit < us);
+        exceeded(before_us) != exceeded(after_us)
+    }
+
     /// Returns how long `sample`, whose probe began at `started`, may wait from `now`.
     pub fn patience(
         &mut self,
@@ -43,7 +52,10 @@ impl Routine {
             self.prompt_until = self.prompt_until.max(now.after(rechecks + PROMPT_AFTER_CHANGE));
         }
         // TLS details are only recorded now and then, and may cause an alert about the certificate.
-        let is_routine = sample.ok() && sample.tls.is_none() && trend == Trend::Steady;
+        let is_routine = sample.ok()
+            && sample.tls.is_none()
+            && trend == Trend::Steady
+            && !may_have_lost_a_packet(sample);
         if !is_routine || started < self.prompt_until {
             return Duration::ZERO;
         }
@@ -52,18 +64,27 @@ impl Routine {
     }
 }
 
+/// Returns whether `sample` may count towards its target's packet loss, which can make it slow.
+fn may_have_lost_a_packet(sample: &Sample) -> bool {
+    matches!(
+        sample.measurement(),
+        Some(Measurement::Connected(INITIAL_RTO_US..) | Measurement::Answered(1..))
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::agent::simulated::sample;
-    use crate::model::FailureKind;
+    use crate::model::{FailureKind, Phases};
 
     const SECOND: Duration = Duration::from_secs(1);
 
     /// Returns the patience in seconds for a probe that starts at `at_s` and takes a second.
     fn patience_s(routine: &mut Routine, at_s: u32, is_ok: bool, trend: Trend) -> u64 {
         let why = (!is_ok).then_some(FailureKind::Refused);
-        let sample = sample(&"nas".parse().unwrap(), SECOND, why, Duration::ZERO);
+        let mut sample = sample(&"nas".parse().unwrap(), SECOND, why, Duration::ZERO);
+        sample.phases.connect = Some(500);
         let settings = ProbeSettings::every(SECOND * 5, SECOND);
         let started = Mono(0).after(SECOND * at_s);
         routine.patience(&sample, trend, &settings, started, started.after(SECOND)).as_secs()
@@ -77,6 +98,39 @@ mod tests {
         assert_eq!(patience_s(routine, 10, false, Trend::Steady), 0);
         // A target that stays down doesn't keep the others from waiting.
         assert_eq!(patience_s(routine, 15, true, Trend::Steady), 4);
+    }
+
+    #[test]
+    fn a_success_that_lost_a_packet_does_not_wait() {
+        let settings = ProbeSettings::every(SECOND * 5, SECOND * 3);
+        for (connect, tries, waits) in [
+            (Some(999_999), 1, true),
+            (Some(1_000_000), 1, false),
+            (None, 1, true),
+            (None, 2, false),
+        ] {
+            let mut sample = sample(&"nas".parse().unwrap(), SECOND, None, Duration::ZERO);
+            sample.phases = Phases { connect, first_byte: Some(500), ..Phases::default() };
+            sample.tries = tries;
+            let patience =
+                Routine::default().patience(&sample, Trend::Steady, &settings, Mono(0), Mono(0));
+            assert_eq!(!patience.is_zero(), waits, "{connect:?}, {tries}");
+        }
+    }
+
+    #[test]
+    fn only_latencies_on_both_sides_of_a_limit_cross_it() {
+        let routine = Routine { slow_limits_us: vec![100, 300], ..Routine::default() };
+        for (before, after, crosses) in [
+            (1, 100, false),
+            (100, 101, true),
+            (101, 300, false),
+            (301, 1, true),
+            (301, 999, false),
+        ] {
+            assert_eq!(routine.crosses_slow_limit(before, after), crosses, "{before}, {after}");
+        }
+        assert!(!Routine::default().crosses_slow_limit(0, u64::MAX));
     }
 
     #[test]

@@ -45,8 +45,8 @@ pub use id::{ContentHash, Epoch, Id, KeyId, Revision};
 pub use name::{ByName, Name, NameInterner, QuickHash};
 pub use path::{PathEvidence, PathFault, PathState};
 pub use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
-pub(crate) use sample::Measurement;
 pub use sample::{Failure, FailureKind, Phases, Sample};
+pub(crate) use sample::{INITIAL_RTO_US, Measurement};
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 
 #[cfg(not(test))]

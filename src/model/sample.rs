@@ -87,6 +87,9 @@ pub struct Phases {
     pub close: Option<u64>,
 }
 
+/// TCP's initial retransmission timeout, in microseconds (RFC 6298).
+pub(crate) const INITIAL_RTO_US: u64 = 1_000_000;
+
 /// What a probe measured about the path to its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Measurement {

@@ -164,6 +164,12 @@ impl Session {
                 }
                 Ok(())
             }
+            Message::SlowLimits { us, .. } => {
+                if self.rights >= Rights::Own {
+                    self.agent.recorder.set_slow_limits(us);
+                }
+                Ok(())
+            }
             Message::Bye { text } => {
                 lock(&self.agent.managers).handle_bye(self.serial);
                 Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)))

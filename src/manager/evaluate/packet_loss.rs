@@ -8,8 +8,8 @@
 //! all, its requests count as lost only if the target replies again before it is declared down.
 //! This prevents an outage from also being reported as packet loss.
 
-use crate::model::Measurement;
 use crate::model::stats::Ratio;
+use crate::model::{INITIAL_RTO_US, Measurement};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -17,8 +17,6 @@ pub use crate::compat::in_packet_loss::*;
 
 /// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;
-/// TCP's initial retransmission timeout, in microseconds.
-const INITIAL_RTO_US: u64 = 1_000_000;
 
 /// Tracks which of the most recent connections or requests lost a packet.
 #[derive(Debug, Clone, Copy, Default)]

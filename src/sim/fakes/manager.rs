@@ -100,6 +100,11 @@ impl SimManager {
         })
     }
 
+    /// Applies the fleet file if it has changed.
+    pub fn reload(&self) -> Result<()> {
+        self.core.reload_now()
+    }
+
     /// Returns the last stored sequence number for a run of the named agent.
     pub fn cursor(&self, agent: &Name, epoch: Epoch) -> u64 {
         let link = self.core.link_named(agent).expect("an agent of the fleet");

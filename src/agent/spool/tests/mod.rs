@@ -211,7 +211,7 @@ fn only_records_with_patience_wait_for_a_long_flush_delay() {
 }
 
 #[test]
-fn a_long_flush_delay_holds_back_no_first_result_failure_or_recovery() {
+fn a_long_flush_delay_holds_back_no_result_that_can_change_a_state() {
     use crate::agent::recorder::Recorder;
     use crate::model::{FailureKind, ProbeSettings, Target};
 
@@ -221,10 +221,13 @@ fn a_long_flush_delay_holds_back_no_first_result_failure_or_recovery() {
     let settings = ProbeSettings::every(INTERVAL, MS);
     let target = Target::new("nas".parse().unwrap(), "192.0.2.1:80".parse().unwrap(), settings);
     let target = Arc::new(target);
-    // Upper case marks the results that are written at once: S is a success, and F a failure.
-    for (index, result) in "SssFFFSSSSSSSSSss".chars().enumerate() {
+    recorder.set_slow_limits(vec![1_500]);
+    // Upper case marks the results that are written at once: S is a success, L a slow one, and F a
+    // failure.
+    for (index, result) in "SssFFFSSSSSSSSSssLLLLLLLLllSSSSSSSSss".chars().enumerate() {
+        let took = if result.eq_ignore_ascii_case(&'l') { MS * 2 } else { MS };
         let why = (result == 'F').then_some(FailureKind::Refused);
-        let sample = crate::agent::simulated::sample(&target.name, MS, why, Duration::ZERO);
+        let sample = crate::agent::simulated::sample(&target.name, took, why, Duration::ZERO);
         recorder.record_result(&target, sample, clock::mono());
         rig.pass(FLUSH_DEFAULT);
         assert_eq!(rig.written() == rig.spool.last(), result.is_uppercase(), "result {index}");

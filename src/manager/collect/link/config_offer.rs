@@ -6,13 +6,14 @@
 //! offer therefore gets a counter above all earlier ones. Every answer, even one to a superseded
 //! offer, tells the manager which revision the agent now has.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
 use crate::model::config::{self, Capabilities, Limitations};
 use crate::model::line::{LineSettings, LossThreshold};
-use crate::model::{ContentHash, Mono, Revision, Target};
+use crate::model::{ContentHash, Mono, Revision, Target, micros};
 use crate::net::link::protocol::{self, Message, Offer, Status};
 use crate::sys::clock;
 use crate::sys::threads;
@@ -64,6 +65,18 @@ impl Link {
     /// keepalive.
     pub(crate) fn set_loss_threshold(&self, threshold: LossThreshold) {
         lock(&self.inner).loss_threshold = threshold;
+    }
+
+    /// Sets the latencies above which the agent's targets are slow. The agent needs them to tell
+    /// which successes are not routine.
+    pub(crate) fn set_slow_limits(&self, limits: impl Iterator<Item = Duration>) {
+        let distinct: BTreeSet<u64> = limits.map(micros).collect();
+        let us: Vec<u64> = distinct.into_iter().take(protocol::SLOW_LIMITS_MAX).collect();
+        let mut inner = lock(&self.inner);
+        inner.are_slow_limits_due |= inner.slow_limits_us != us;
+        inner.slow_limits_us = us;
+        drop(inner);
+        self.notifier.notify();
     }
 
     /// Queues the settings of the agent's line if `status` shows different ones, unless another
@@ -133,16 +146,25 @@ impl Link {
         }
     }
 
-    /// Returns the lines to send now: queued messages, plus a keepalive and the configuration if
-    /// they are due.
+    /// Returns the lines to send now: queued messages, plus a keepalive, the slow limits and the
+    /// configuration if they are due.
     pub(super) fn take_outgoing(&self, keepalive_at: &mut Mono) -> String {
         let mut messages: Vec<Message> = lock(&self.inner).outbox.drain(..).collect();
         if clock::mono() >= *keepalive_at {
             *keepalive_at = next_keepalive();
             messages.push(Message::Beat { at: self.manager.now(), status: None });
         }
+        messages.extend(self.take_due_slow_limits());
         messages.extend(self.take_due_offer());
         messages.iter().map(Message::line).collect()
+    }
+
+    fn take_due_slow_limits(&self) -> Option<Message> {
+        let mut inner = lock(&self.inner);
+        if !std::mem::take(&mut inner.are_slow_limits_due) {
+            return None;
+        }
+        Some(Message::SlowLimits { at: self.manager.now(), us: inner.slow_limits_us.clone() })
     }
 
     /// Returns the messages that carry the agent's configuration if it is due to be sent, and marks

@@ -86,6 +86,10 @@ struct Inner {
     /// configuration is sent again, because the cause may have been temporary, such as a full disk.
     offer_at: Mono,
     loss_threshold: LossThreshold,
+    /// See [`Message::SlowLimits`].
+    slow_limits_us: Vec<u64>,
+    /// Whether the agent may have other limits.
+    are_slow_limits_due: bool,
     outbox: VecDeque<Message>,
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
     /// agent resends records that were not stored, and they must not be counted twice.
@@ -384,6 +388,7 @@ impl Link {
         });
         inner.sessions += 1;
         inner.outbox.clear();
+        inner.are_slow_limits_due |= !inner.slow_limits_us.is_empty();
         drop(inner);
         self.publish();
         Ok(())

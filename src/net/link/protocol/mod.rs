@@ -53,6 +53,8 @@ pub const NOW_TARGETS_MAX: usize = 50;
 /// Maximum number of targets in [`Status::stale`], the list of targets that are probed at cached
 /// addresses. This keeps a status message within the protocol's line length limit.
 pub(crate) const STALE_TARGETS_MAX: usize = 50;
+/// Maximum number of latencies in [`Message::SlowLimits`], so that it fits in a line.
+pub(crate) const SLOW_LIMITS_MAX: usize = 1_000;
 
 /// Time limit for the handshake, in seconds.
 pub const HANDSHAKE_TIMEOUT_S: u64 = 5;
@@ -322,6 +324,12 @@ pub enum Message {
         at: Wall,
         settings: LineSettings,
     },
+    /// Sent by a manager to list the latencies above which any of the agent's targets is slow, in
+    /// microseconds and in ascending order. This is serialized as a keepalive too.
+    SlowLimits {
+        at: Wall,
+        us: Vec<u64>,
+    },
     /// The reason why the sender is closing the session.
     Bye {
         text: String,
@@ -378,6 +386,9 @@ impl Message {
             Message::Overrule => object.str("msg", "overrule"),
             Message::LineSettings { at, settings } => {
                 object.str("msg", "beat").field("at", at).field("line_settings", settings)
+            }
+            Message::SlowLimits { at, us } => {
+                object.str("msg", "beat").field("at", at).field("slow_us", us)
             }
             Message::Bye { text } => object.str("msg", "bye").field("text", text),
         };

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use super::{
     EPOCHS_MAX, EpochRange, Hello, HostUptime, Message, NOW_TARGETS_MAX, Offer, Open, PROBLEMS_MAX,
-    ProvenHello, Status, TargetNow,
+    ProvenHello, SLOW_LIMITS_MAX, Status, TargetNow,
 };
 use crate::base::crypto::base64_string;
 use crate::base::json::{self, Field, Value, at_most, object, string};
@@ -38,6 +38,10 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
             public: value.field("public")?,
             proof: value.field("proof")?,
         }),
+        "beat" if value.get("slow_us").is_some() => Message::SlowLimits {
+            at: value.field("at")?,
+            us: bounded_field(value, "slow_us", SLOW_LIMITS_MAX as u64)?,
+        },
         "beat" => match value.field("line_settings")? {
             Some(settings) => Message::LineSettings { at: value.field("at")?, settings },
             None => Message::Beat { at: value.field("at")?, status: read_status(value)? },
@@ -174,6 +178,7 @@ mod tests {
         let now = r#"{"msg":"now","epoch":"000000000000000e","seq":1,"targets":[{"target":"web","address":"h:1","ok":false,"at":2,"us":3,"since":4,"why":"reset","text":""}]}"#;
         let resume = r#"{"msg":"resume","epochs":[]}"#;
         let ack = r#"{"msg":"ack","epoch":"000000000000000e","seq":1}"#;
+        let slow = r#"{"msg":"beat","at":1,"slow_us":[]}"#;
         let rejected = r#"{"msg":"rejected","hash":"0000000000000001","problems":[]}"#;
         let config = format!(
             r#"{{"msg":"config","revision":{revision},"take_over":false,"more":false,"text":""}}"#
@@ -198,6 +203,7 @@ mod tests {
             (now, "\"\"", "text", texts),
             (resume, "[]", "epochs", [256, 257].map(|count| list(cursor, count))),
             (ack, "1", "seq", seqs.clone()),
+            (slow, "[]", "slow_us", [1000, 1001].map(|count| list("7", count))),
             (
                 rejected,
                 "[]",

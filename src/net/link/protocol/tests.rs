@@ -69,6 +69,8 @@ fn every_message() -> Vec<Message> {
         hello(Role::Manager),
         Message::Beat { at: Wall(1), status: None },
         Message::LineSettings { at: Wall(1), settings: LineSettings::default() },
+        Message::SlowLimits { at: Wall(1), us: vec![5_000, 300_000] },
+        Message::SlowLimits { at: Wall(1), us: Vec::new() },
         Message::Beat { at: Wall(1), status: Some(Status::default()) },
         Message::Beat { at: Wall(1), status: Some(status) },
         Message::Resume(vec![

@@ -85,6 +85,39 @@ fn send(session: &mut SimLink, seq: u64) {
     session.hear(line(seq).as_bytes()).unwrap();
 }
 
+#[test]
+fn every_session_gets_the_slow_limits_of_its_own_targets_and_each_change() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let manager = manager(1 << 30);
+    let set_slow = |slow: &str| {
+        let text = format!(
+            r#"{{"agents":[{{"name":"greedy","address":"127.0.0.1:1"}},
+            {{"name":"modest","address":"127.0.0.1:2"}}],"targets":[
+            {{"name":"a","address":"h:1","agents":["greedy"]{slow}}},
+            {{"name":"b","address":"h:2","agents":["greedy"]{slow}}}]}}"#
+        );
+        files::replace(Path::new("/manager/fleet.json"), text.as_bytes()).unwrap();
+        manager.reload().unwrap();
+    };
+    let limits = |session: &mut SimLink| {
+        session.say().lines().find_map(|line| match Message::parse(line.as_bytes()) {
+            Ok(Message::SlowLimits { us, .. }) => Some(us),
+            _ => None,
+        })
+    };
+    set_slow(r#","slow":"2s""#);
+    assert_eq!(limits(&mut begin(&manager, "modest", 2)), None);
+    let mut session = begin(&manager, "greedy", 1);
+    assert_eq!(limits(&mut session), Some(vec![2_000_000]));
+    assert_eq!(limits(&mut session), None);
+    session.end("cut");
+
+    let mut session = begin(&manager, "greedy", 1);
+    assert_eq!(limits(&mut session), Some(vec![2_000_000]));
+    set_slow("");
+    assert_eq!(limits(&mut session), Some(vec![]));
+}
+
 /// What all histories take on disk.
 fn on_disk() -> u64 {
     let root = Path::new(DATA).join("history");
