@@ -14,12 +14,15 @@ use crate::sys::clock;
 
 /// Logs one line, prefixed with the current time.
 pub fn line(text: impl Display) {
-    let text = text.to_string();
+    write_line(&text.to_string());
+}
+
+fn write_line(text: &str) {
     #[cfg(test)]
-    if clock::simulated::log(&text) {
+    if clock::simulated::log(text) {
         return;
     }
-    let line = format!("{} {}\n", units::timestamp(clock::wall()), text::escape(&text));
+    let line = format!("{} {}\n", units::timestamp(clock::wall()), text::escape(text));
     let _ = std::io::stderr().lock().write_all(line.as_bytes());
 }
 

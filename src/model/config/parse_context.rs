@@ -3,6 +3,7 @@
 //! This module is independent of any particular configuration key. Those are declared by the
 //! implementations of [`Entry`](super::Entry).
 
+use std::borrow::Cow;
 use std::fmt;
 
 use super::PROBLEMS_MAX;
@@ -141,6 +142,20 @@ impl<'v> ParseContext<'_, 'v> {
         len_max: usize,
         mut read_item: impl FnMut(&mut ParseContext<'_, 'v>) -> Option<T>,
     ) -> Option<Vec<T>> {
+        let mut list = Vec::new();
+        self.visit_items(len_max, &mut |cx, is_kept| {
+            list.extend(read_item(cx).filter(|_| is_kept));
+        })?;
+        list.shrink_to_fit();
+        Some(list)
+    }
+
+    /// The non-generic part of [`Self::list`]. `visit` also gets whether the item is within the limit.
+    fn visit_items(
+        &mut self,
+        len_max: usize,
+        visit: &mut dyn FnMut(&mut ParseContext<'_, 'v>, bool),
+    ) -> Option<()> {
         if self.value.kind() != Kind::Array {
             self.unexpected("expected a list");
             return None;
@@ -152,18 +167,13 @@ impl<'v> ParseContext<'_, 'v> {
             self.problem(format!("expected at most {len_max} entries, found {count}"));
         }
 
-        let mut list = Vec::new();
         let mut index = 0;
         self.value.each_item(|value| {
             let path = KeyPath::Index(&self.path, index);
-            let item = read_item(&mut ParseContext { value, path, problems: self.problems });
-            if index < len_max {
-                list.extend(item);
-            }
+            visit(&mut ParseContext { value, path, problems: self.problems }, index < len_max);
             index += 1;
         });
-        list.shrink_to_fit();
-        Some(list)
+        Some(())
     }
 
     /// Returns the context for `value`, which is this object's member `key`.
@@ -180,11 +190,13 @@ impl<'v> ParseContext<'_, 'v> {
         expected: &str,
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Option<T> {
-        let parsed = match self.value.str() {
-            Some(text) => parse(&text),
-            None => Err(format!("expected {expected}")),
-        };
-        self.or_report(parsed)
+        let text = self.text(expected)?;
+        self.or_report(parse(&text))
+    }
+
+    /// The non-generic part of [`Self::string`].
+    fn text(&mut self, expected: &str) -> Option<Cow<'v, str>> {
+        self.or_report(self.value.str().ok_or_else(|| format!("expected {expected}")))
     }
 
     /// Converts `result` to an `Option`. If it is an error, reports it with [`Self::unexpected`].

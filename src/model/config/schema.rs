@@ -154,18 +154,25 @@ impl<'v> Keys<'_, 'v> {
         read: impl FnOnce(&mut ParseContext<'_, '_>) -> Option<T>,
         write: impl FnOnce(&T) -> String,
     ) {
+        if let Some(value) = self.declare(name).and_then(|mut cx| read(&mut cx)) {
+            S::set(slot, value);
+        } else if let Some(value) = S::value(slot).filter(|_| self.object.is_none()) {
+            self.add_written(name, write(value), S::OPTIONAL);
+        }
+    }
+
+    /// Records that the key `name` exists, and returns its value in the object being parsed. This
+    /// and [`Keys::add_written`] are not generic, so that they are compiled only once.
+    fn declare(&mut self, name: &'static str) -> Option<ParseContext<'_, 'v>> {
         self.names.push(name);
         self.descriptions.push(std::mem::take(&mut self.next_description));
+        let given = self.given(name)?;
+        Some(self.object.as_mut()?.child(name, given))
+    }
 
-        let given = self.given(name);
-        if let Some(object) = &mut self.object {
-            if let Some(value) = given.and_then(|value| read(&mut object.child(name, value))) {
-                S::set(slot, value);
-            }
-        } else if let Some(value) = S::value(slot) {
-            let always = S::OPTIONAL || self.always.contains(&name);
-            self.written.push(WrittenKey { name, json: write(value), always });
-        }
+    fn add_written(&mut self, name: &'static str, json: String, is_optional: bool) {
+        let always = is_optional || self.always.contains(&name);
+        self.written.push(WrittenKey { name, json, always });
     }
 
     /// Parses or serializes a string key, using [`FromStr`] to parse it. If the value is not a
