@@ -96,7 +96,7 @@ impl<T> HeldQueues<T> {
     /// Returns the queue of `target`, which is added if necessary.
     fn queue(&mut self, target: usize) -> &mut VecDeque<Held<T>> {
         let index = self.search(target).unwrap_or_else(|index| {
-            self.0.insert(index, (target, VecDeque::new()));
+            self.0.insert(index, (target, VecDeque::with_capacity(1)));
             index
         });
         &mut self.0[index].1
