@@ -68,7 +68,7 @@ fn ping_cost(dir: &Dir, table: &mut Table) {
             let pinger = Running::start(arg(&own), &[BE_A_PINGER], &dir.join("pinger"));
             pinger.cpu_us_per_second(SECONDS.into()) / f64::from(PINGS_PER_SECOND)
         }]);
-    add_ratio(table, "ping: the agent, to a loop that runs ping", 1.3, times);
+    add_ratio(table, "ping: the agent, to a loop that runs ping", 1.0, times);
 }
 
 /// Pings the loopback address of target `n` once, and returns whether it replied.
@@ -168,7 +168,7 @@ pub fn dns(dir: &Dir, table: &mut Table) {
     let times = alternate([&|round| agent_cpu_us(dir, &format!("dns-{round}"), &targets), &|_| {
         blackbox_cpu_us(dir, module, &server.to_string())
     }]);
-    add_ratio(table, "DNS: the agent, to blackbox_exporter", 1.0 / 3.0, times);
+    add_ratio(table, "DNS: the agent, to blackbox_exporter", 0.11, times);
 }
 
 /// Starts a thread that answers every query with one address.
@@ -217,15 +217,23 @@ pub fn blackbox_cpu_us(dir: &Dir, module: &str, target: &str) -> f64 {
     (blackbox.cpu_ms() - before_ms) as f64 * 1e3 / f64::from(count)
 }
 
-/// Reads one HTTP response and returns its body. A chunked body keeps its chunk sizes.
+/// Reads one HTTP response and returns its body.
 fn read_body(stream: &mut BufReader<TcpStream>) -> String {
     let head = read_through(stream, "\r\n\r\n");
-    let Some(len) = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")) else {
-        return read_through(stream, "\r\n0\r\n\r\n");
-    };
     let mut body = String::new();
-    stream.take(len.parse().expect("a length")).read_to_string(&mut body).expect("read the body");
-    body
+    if let Some(len) = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")) {
+        let len = len.parse().expect("a length");
+        stream.take(len).read_to_string(&mut body).expect("read the body");
+        return body;
+    }
+    loop {
+        let len = u64::from_str_radix(read_through(stream, "\r\n").trim(), 16).expect("a length");
+        stream.take(len).read_to_string(&mut body).expect("read a chunk");
+        read_through(stream, "\r\n");
+        if len == 0 {
+            return body;
+        }
+    }
 }
 
 fn read_through(stream: &mut BufReader<TcpStream>, end: &str) -> String {
