@@ -131,5 +131,5 @@ pub fn growth(dir: &Dir, table: &mut Table) {
     table.at_most(&what("CPU a probe, to that of 100"), "", 1.15, many.0 / few.0);
     let bytes = (many.1 - few.1) * MIB * MIB / 99_900.0;
     table.at_most(&what("agent's memory, a target"), "bytes", 450.0, bytes);
-    table.timing(&what("validated, sent and applied"), "s", 4.8, many.2);
+    table.timing(&what("validated, sent and applied"), "s", 2.0, many.2);
 }

@@ -77,5 +77,5 @@ fn configuration(dir: &Dir, table: &mut Table) {
     let manager = counted(dir, "large", MANAGER, &args);
     site.until_rows(TARGETS as u64);
     let per_target = (count(site.agent) + count(manager)) / TARGETS as f64;
-    table.at_most("a configuration: instructions to apply a target", "", 207_000.0, per_target);
+    table.at_most("a configuration: instructions to apply a target", "", 174_000.0, per_target);
 }

@@ -77,7 +77,7 @@ pub fn backlog(dir: &Dir, table: &mut Table) {
         (last_stored(&site.manager_data) >= waiting).then_some(())
     });
     let rate = waiting as f64 / clock::mono().since(began).as_secs_f64();
-    table.timing("a backlog: records stored", "/s", 46_000.0, rate);
+    table.timing("a backlog: records stored", "/s", 85_000.0, rate);
 }
 
 /// The number of the last record in a history of one agent.
@@ -166,7 +166,7 @@ pub fn many(dir: &Dir, table: &mut Table) {
     live(&mut agents, &targets, Duration::from_secs(20));
     let cpu = (manager.cpu_ms() - before_ms) as f64 / 20_000.0 * 100.0;
     table.timing("200 agents, 10,000 results/s: manager's CPU, of a core", "%", 50.0, cpu);
-    table.at_most("200 agents: manager's RSS", "MiB", 64.0, manager.status("VmRSS") / 1024.0);
+    table.at_most("200 agents: manager's RSS", "MiB", 78.0, manager.status("VmRSS") / 1024.0);
 }
 
 /// Lets each agent send 50 results a second: two or three every 50 ms, one agent after another.

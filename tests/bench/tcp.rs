@@ -23,8 +23,8 @@ pub fn tcp(dir: &Dir, table: &mut Table) {
         &|round| agent_cpu_us(dir, &format!("agent-{round}"), &sink),
         &|round| whole_cpu_us(dir, &format!("whole-{round}"), &sink),
     ]);
-    add_ratio(table, "TCP: the agent, to a bare pool", 1.15, [agent_us, pool_us]);
-    add_ratio(table, "TCP: manager with built-in agent, to a bare pool", 1.3, [whole_us, pool_us]);
+    add_ratio(table, "TCP: the agent, to a bare pool", 1.1, [agent_us, pool_us]);
+    add_ratio(table, "TCP: manager with built-in agent, to a bare pool", 1.2, [whole_us, pool_us]);
 }
 
 fn pool_cpu_us(dir: &Dir, sink: &Sink) -> f64 {
