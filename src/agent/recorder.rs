@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::routine::{Routine, Trend};
+use super::routine::{Routine, Trend, results_to_confirm};
 use super::spool::Spool;
 
 use crate::model::heartbeat::JobRun;
@@ -53,9 +53,11 @@ struct LatestResult {
     /// Why the latest probe failed, or `None` if it succeeded.
     failure: Option<Box<Failure>>,
     /// How many more of this target's results to send to managers urgently. The countdown restarts
-    /// when the target switches between success and failure, when it may switch between fast and
-    /// slow, or when a heartbeat check fails for a new reason.
+    /// when the target switches between success and failure, or when a heartbeat check fails for a
+    /// new reason.
     unsettled: u8,
+    /// How many more successes may decide whether the target is up or slow, and so aren't routine.
+    undecided: u8,
     /// The TLS details that were last recorded, and when.
     tls: Option<Box<(Tls, Mono)>>,
 }
@@ -132,9 +134,14 @@ impl Recorder {
         rows.reserve(count.saturating_sub(rows.len()));
     }
 
-    /// Sets the latencies above which any of the targets is slow, in ascending order.
+    /// Sets the latencies above which any of the targets is slow, in ascending order. Any
+    /// target's limit may have changed, so its next results may change its state.
     pub(crate) fn set_slow_limits(&self, us: Vec<u64>) {
-        lock(&self.table).routine.slow_limits_us = us;
+        let mut table = lock(&self.table);
+        table.routine.slow_limits_us = us;
+        for row in table.rows.values_mut() {
+            row.undecided = results_to_confirm(&row.target);
+        }
     }
 
     /// Records an event other than a probe result.
@@ -179,12 +186,11 @@ impl Recorder {
         }
 
         let at = sample.at;
-        if let Some(previous) = &mut row {
-            if sample.ok() && table.routine.crosses_slow_limit(previous.us, sample.us) {
-                previous.unsettled = UNSETTLED_RESULTS;
-            }
-        }
-        let trend = trend_of(&sample, row.as_deref());
+        let undecided = match &row {
+            Some(row) if !table.routine.may_change_speed(row.us, &sample) => row.undecided,
+            _ => results_to_confirm(target),
+        };
+        let trend = trend_of(&sample, row.as_deref(), undecided);
         let patience = table.routine.patience(&sample, trend, target, started, clock::mono());
         let body = Body::Result(sample);
         let seq = self.spool.push_within(at, &body, patience);
@@ -205,6 +211,7 @@ impl Recorder {
             notable: seq,
             failure: sample.failure.map(Box::new),
             unsettled: if has_failed { UNSETTLED_RESULTS } else { 0 },
+            undecided: undecided.saturating_sub(1),
             tls: sample.tls.map(|tls| Box::new((*tls, started))).or(previous_tls),
         };
         let Some(previous) = row else {
@@ -377,11 +384,11 @@ pub fn uptime_at(at: Mono) -> HostUptime {
 }
 
 /// Returns how `sample` relates to its target's `previous` result.
-fn trend_of(sample: &Sample, previous: Option<&LatestResult>) -> Trend {
+fn trend_of(sample: &Sample, previous: Option<&LatestResult>, undecided: u8) -> Trend {
     let was_ok = previous.is_none_or(|previous| previous.failure.is_none());
     if sample.ok() != was_ok {
         Trend::Changed
-    } else if previous.is_none_or(|previous| previous.unsettled > 0) {
+    } else if undecided > 0 || previous.is_some_and(|previous| previous.unsettled > 0) {
         Trend::Unsettled
     } else {
         Trend::Steady

@@ -11,13 +11,16 @@ use crate::model::{INITIAL_RTO_US, Measurement, Mono, ProbeSettings, Sample};
 /// the next results of other targets too, because it holds an alert for up to a minute until a
 /// dependency or an anchor has responded.
 const PROMPT_AFTER_CHANGE: Duration = Duration::from_secs(60);
+/// The number of results that is assumed to confirm a change if a target has no rechecks, from
+/// which the agent would know it.
+const CONFIRMING_RESULTS_ASSUMED: u8 = 8;
 
 /// How a result relates to the previous ones of its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trend {
     /// It is a success after a failure, or the reverse.
     Changed,
-    /// It is the target's first result, may make the target slow or fast, or confirms a change.
+    /// It may decide the target's first state, or confirm a change.
     Unsettled,
     Steady,
 }
@@ -31,9 +34,16 @@ pub(super) struct Routine {
 }
 
 impl Routine {
+    /// Returns whether `sample` may begin a change between up and slow, after a result that took
+    /// `previous_us`.
+    pub fn may_change_speed(&self, previous_us: u64, sample: &Sample) -> bool {
+        sample.ok()
+            && (self.crosses_slow_limit(previous_us, sample.us) || may_have_lost_a_packet(sample))
+    }
+
     /// Returns whether a limit lies between the latencies of two results. The agent doesn't know
     /// which limit belongs to which target.
-    pub fn crosses_slow_limit(&self, before_us: u64, after_us: u64) -> bool {
+    fn crosses_slow_limit(&self, before_us: u64, after_us: u64) -> bool {
         let exceeded = |us: u64| self.slow_limits_us.partition_point(|limit| *limit < us);
         exceeded(before_us) != exceeded(after_us)
     }
@@ -52,15 +62,20 @@ impl Routine {
             self.prompt_until = self.prompt_until.max(now.after(rechecks + PROMPT_AFTER_CHANGE));
         }
         // TLS details are only recorded now and then, and may cause an alert about the certificate.
-        let is_routine = sample.ok()
-            && sample.tls.is_none()
-            && trend == Trend::Steady
-            && !may_have_lost_a_packet(sample);
+        let is_routine = sample.ok() && sample.tls.is_none() && trend == Trend::Steady;
         if !is_routine || started < self.prompt_until {
             return Duration::ZERO;
         }
         // A target goes stale after three intervals, so this leaves one for the way to the manager.
         started.after(settings.interval).since(now)
+    }
+}
+
+/// Returns how many consecutive results it takes to change the state of a target.
+pub(super) fn results_to_confirm(settings: &ProbeSettings) -> u8 {
+    match settings.recheck.times {
+        0 => CONFIRMING_RESULTS_ASSUMED,
+        times => u8::try_from(times + 1).unwrap_or(u8::MAX),
     }
 }
 
@@ -83,8 +98,7 @@ mod tests {
     /// Returns the patience in seconds for a probe that starts at `at_s` and takes a second.
     fn patience_s(routine: &mut Routine, at_s: u32, is_ok: bool, trend: Trend) -> u64 {
         let why = (!is_ok).then_some(FailureKind::Refused);
-        let mut sample = sample(&"nas".parse().unwrap(), SECOND, why, Duration::ZERO);
-        sample.phases.connect = Some(500);
+        let sample = sample(&"nas".parse().unwrap(), SECOND, why, Duration::ZERO);
         let settings = ProbeSettings::every(SECOND * 5, SECOND);
         let started = Mono(0).after(SECOND * at_s);
         routine.patience(&sample, trend, &settings, started, started.after(SECOND)).as_secs()
@@ -101,9 +115,8 @@ mod tests {
     }
 
     #[test]
-    fn a_success_that_lost_a_packet_does_not_wait() {
-        let settings = ProbeSettings::every(SECOND * 5, SECOND * 3);
-        for (connect, tries, waits) in [
+    fn a_success_that_lost_a_packet_may_make_its_target_slow() {
+        for (connect, tries, is_clean) in [
             (Some(999_999), 1, true),
             (Some(1_000_000), 1, false),
             (None, 1, true),
@@ -112,9 +125,8 @@ mod tests {
             let mut sample = sample(&"nas".parse().unwrap(), SECOND, None, Duration::ZERO);
             sample.phases = Phases { connect, first_byte: Some(500), ..Phases::default() };
             sample.tries = tries;
-            let patience =
-                Routine::default().patience(&sample, Trend::Steady, &settings, Mono(0), Mono(0));
-            assert_eq!(!patience.is_zero(), waits, "{connect:?}, {tries}");
+            let may_change = Routine::default().may_change_speed(sample.us, &sample);
+            assert_eq!(may_change, !is_clean, "{connect:?}, {tries}");
         }
     }
 

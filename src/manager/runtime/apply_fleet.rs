@@ -70,8 +70,10 @@ impl Core {
     fn configure_workers(self: &Arc<Core>, InstalledFleet { fleet, links }: &InstalledFleet) {
         for (name, link) in links {
             link.set_targets(self.configuration_of(fleet, name));
-            let rules = fleet.probed_by(name).map(|target| fleet.rules_of(target));
-            link.set_slow_limits(rules.filter_map(|rules| rules.slow));
+            let slow_limits = fleet.probed_by(name).filter_map(|target| {
+                fleet.rules_of(target).slow.map(|limit| (target.name.clone(), limit))
+            });
+            link.set_slow_limits(slow_limits.collect());
         }
         for agent in &fleet.agents {
             if let Some(link) = links.get(&agent.name) {

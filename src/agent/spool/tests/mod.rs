@@ -213,18 +213,23 @@ fn only_records_with_patience_wait_for_a_long_flush_delay() {
 #[test]
 fn a_long_flush_delay_holds_back_no_result_that_can_change_a_state() {
     use crate::agent::recorder::Recorder;
-    use crate::model::{FailureKind, ProbeSettings, Target};
+    use crate::model::{FailureKind, ProbeSettings, Recheck, Target};
 
     const INTERVAL: Duration = Duration::from_secs(10);
     let rig = Rig::flushing(64 << 20, INTERVAL);
     let recorder = Recorder::new(Arc::clone(&rig.spool));
-    let settings = ProbeSettings::every(INTERVAL, MS);
+    let recheck = Recheck { after: MS, times: 2 };
+    let settings = ProbeSettings { recheck, ..ProbeSettings::every(INTERVAL, MS) };
     let target = Target::new("nas".parse().unwrap(), "192.0.2.1:80".parse().unwrap(), settings);
     let target = Arc::new(target);
     recorder.set_slow_limits(vec![1_500]);
     // Upper case marks the results that are written at once: S is a success, L a slow one, and F a
-    // failure.
-    for (index, result) in "SssFFFSSSSSSSSSssLLLLLLLLllSSSSSSSSss".chars().enumerate() {
+    // failure. At `|`, the manager sends the limits again.
+    for (index, result) in "SSSssFFFSSSSSSSSSssLLLllSSSss|SSSss".chars().enumerate() {
+        if result == '|' {
+            recorder.set_slow_limits(vec![1_500]);
+            continue;
+        }
         let took = if result.eq_ignore_ascii_case(&'l') { MS * 2 } else { MS };
         let why = (result == 'F').then_some(FailureKind::Refused);
         let sample = crate::agent::simulated::sample(&target.name, took, why, Duration::ZERO);

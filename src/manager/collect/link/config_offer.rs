@@ -13,7 +13,7 @@ use std::time::Duration;
 use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
 use crate::model::config::{self, Capabilities, Limitations};
 use crate::model::line::{LineSettings, LossThreshold};
-use crate::model::{ContentHash, Mono, Revision, Target, micros};
+use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
 use crate::net::link::protocol::{self, Message, Offer, Status};
 use crate::sys::clock;
 use crate::sys::threads;
@@ -69,12 +69,10 @@ impl Link {
 
     /// Sets the latencies above which the agent's targets are slow. The agent needs them to tell
     /// which successes are not routine.
-    pub(crate) fn set_slow_limits(&self, limits: impl Iterator<Item = Duration>) {
-        let distinct: BTreeSet<u64> = limits.map(micros).collect();
-        let us: Vec<u64> = distinct.into_iter().take(protocol::SLOW_LIMITS_MAX).collect();
+    pub(crate) fn set_slow_limits(&self, limits: Vec<(Name, Duration)>) {
         let mut inner = lock(&self.inner);
-        inner.are_slow_limits_due |= inner.slow_limits_us != us;
-        inner.slow_limits_us = us;
+        inner.are_slow_limits_due |= inner.slow_limits != limits;
+        inner.slow_limits = limits;
         drop(inner);
         self.notifier.notify();
     }
@@ -164,7 +162,9 @@ impl Link {
         if !std::mem::take(&mut inner.are_slow_limits_due) {
             return None;
         }
-        Some(Message::SlowLimits { at: self.manager.now(), us: inner.slow_limits_us.clone() })
+        let distinct: BTreeSet<u64> = inner.slow_limits.iter().map(|(_, at)| micros(*at)).collect();
+        let us = distinct.into_iter().take(protocol::SLOW_LIMITS_MAX).collect();
+        Some(Message::SlowLimits { at: self.manager.now(), us })
     }
 
     /// Returns the messages that carry the agent's configuration if it is due to be sent, and marks

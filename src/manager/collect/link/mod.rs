@@ -86,9 +86,9 @@ struct Inner {
     /// configuration is sent again, because the cause may have been temporary, such as a full disk.
     offer_at: Mono,
     loss_threshold: LossThreshold,
-    /// See [`Message::SlowLimits`].
-    slow_limits_us: Vec<u64>,
-    /// Whether the agent may have other limits.
+    /// The targets that have a latency above which they are slow.
+    slow_limits: Vec<(Name, Duration)>,
+    /// Whether the agent has yet to get [`Message::SlowLimits`].
     are_slow_limits_due: bool,
     outbox: VecDeque<Message>,
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
@@ -388,7 +388,7 @@ impl Link {
         });
         inner.sessions += 1;
         inner.outbox.clear();
-        inner.are_slow_limits_due |= !inner.slow_limits_us.is_empty();
+        inner.are_slow_limits_due |= !inner.slow_limits.is_empty();
         drop(inner);
         self.publish();
         Ok(())
