@@ -56,7 +56,9 @@ impl Blindness {
         match self {
             Blindness::Away => "it is away",
             Blindness::NoResults => "no results arrive from it",
-            Blindness::Exhausted => "its host is out of file descriptors, ports or memory",
+            Blindness::Exhausted => {
+                "its host is out of file descriptors, processes, ports or memory"
+            }
             Blindness::CannotProbe => "the probe fails on the agent's side",
             Blindness::NoNameServer => "no name server answers",
             Blindness::NoNetwork => "its network is down",

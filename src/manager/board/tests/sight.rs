@@ -8,7 +8,7 @@ use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::silences::Silences;
 use crate::model::alert::{AlertEvent, Notification, Subject};
 
-const NO_PORTS: &str = "its host is out of file descriptors, ports or memory";
+const NO_PORTS: &str = "its host is out of file descriptors, processes, ports or memory";
 
 /// A board with one receiver that takes every message.
 struct Scene {
