@@ -185,6 +185,12 @@ impl Ledger {
         self.capacity
     }
 
+    /// Returns how much of `resource` no class is using.
+    pub fn unused(&self, resource: Resource) -> u32 {
+        let used = self.used.iter().map(|cost| cost.of(resource)).sum();
+        self.capacity.of(resource).saturating_sub(used)
+    }
+
     /// Keeps `cost` free in addition to the reserve, in place of the amount of the previous call.
     /// Probes keep at least a quarter of their capacity.
     pub fn set_aside(&mut self, cost: Cost) {
@@ -309,6 +315,7 @@ mod tests {
         let mut ledger = small();
         assert_eq!(fill(&mut ledger, Class::Failing, false), 144);
         assert_eq!(fill(&mut ledger, Class::OnDemand, false), 18);
+        assert_eq!(ledger.unused(Resource::Descriptors), 30);
         assert_eq!(fill(&mut ledger, Class::Slow, false), 6);
         assert_eq!(fill(&mut ledger, Class::Quick, false), 18);
         assert_eq!(fill(&mut ledger, Class::Confirming, false), 6);

@@ -42,6 +42,8 @@ use unresponsive::{PendingFile, record_connect_outcome};
 
 /// How long a worker may remain unneeded before it exits.
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
+/// The number of idle workers that may remain when probes use all the tasks in the budget.
+const IDLE_IN_RESERVE: usize = 2;
 /// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
 /// How long the last idle worker waits before starting a probe that is due. The pool spawns a
@@ -151,6 +153,13 @@ impl PoolState {
         self.surplus -= 1;
         self.workers -= 1;
         true
+    }
+
+    /// Returns whether idle workers occupy tasks that the budget has since granted to processes or
+    /// other threads. They must then exit, or they would use up the reserve for alerts.
+    fn is_over_budget(&self) -> bool {
+        let excess = self.idle.len().saturating_sub(IDLE_IN_RESERVE);
+        excess > 0 && excess > budget::ledger().unused(Resource::Tasks) as usize
     }
 
     /// Returns whether the calling worker should wait briefly before it starts a due probe.
@@ -323,6 +332,11 @@ impl Prober {
             if pool.idle.is_empty() { None } else { pool.schedule.imminent_at(now) };
         loop {
             let now = clock::mono();
+            if pool.is_over_budget() {
+                pool.workers -= 1;
+                self.hand_over(pool, now);
+                return None;
+            }
             if pool.take_spawn_delay(now) {
                 pool = self.sleep(pool, now, now.after(SPAWN_DELAY));
                 continue;
@@ -372,6 +386,7 @@ impl Prober {
         if pool.idle.is_empty() {
             self.grow(&mut pool, now);
         } else if pool.schedule.shortage().is_some()
+            || pool.is_over_budget()
             || pool.schedule.next_at().is_some_and(|tick| pool.awake_by(tick) == 0)
         {
             // Unlock first, so that the woken worker doesn't immediately block on the lock.

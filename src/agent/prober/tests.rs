@@ -57,6 +57,13 @@ fn every(name: &str, interval: Duration) -> Target {
 }
 
 #[test]
+fn idle_workers_may_not_exceed_the_unused_tasks_of_the_budget() {
+    let with_idle = |count| PoolState { idle: vec![Mono(0); count], ..PoolState::default() };
+    assert!(!with_idle(IDLE_IN_RESERVE).is_over_budget());
+    assert!(with_idle(TASKS_MAX as usize + IDLE_IN_RESERVE + 1).is_over_budget());
+}
+
+#[test]
 fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     let dir = tempfile::tempdir().unwrap();
     let recorder = recorder(dir.path());
