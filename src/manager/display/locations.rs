@@ -265,8 +265,9 @@ pub(crate) fn remarks(
         remarks.push(Problem::CertificateDiffers.describe().to_string());
     }
     if let Some(certificate) = target.certificate {
-        if target.cert_due {
-            remarks.push(format!("certificate {}", describe(certificate, now, zone)));
+        let warning = format!("certificate {}", describe(certificate, now, zone));
+        if target.cert_due && !target.text.contains(&warning) {
+            remarks.push(warning);
         }
         if let Some(trust) = certificate.trust {
             // Mention an untrusted certificate only if there is no error, because an error would

@@ -12,8 +12,8 @@ use crate::manager::silences::Muted;
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
 use crate::model::{
-    Certificate, Epoch, Failure, FailureKind, MonitoredTarget, Name, Phases, ProbeSettings, Sample,
-    Target, Tls,
+    Certificate, Epoch, Failure, FailureKind, Flaw, MonitoredTarget, Name, Phases, ProbeSettings,
+    Sample, Target, Tls,
 };
 use crate::net::link::protocol::TargetNow;
 
@@ -74,19 +74,21 @@ fn sample(target: &Target, at: Wall, us: u64, ok: bool) -> Sample {
         slow_addr: None,
         addr: None,
         phases: Phases { connect: ok.then_some(us), ..Phases::default() },
-        tls: target.script.has_tls().then(|| {
-            let until = Wall(NOW.0 + 13 * 86_400_000);
-            let certificate = Some(Certificate {
-                until,
-                from: None,
-                issuer: String::new(),
-                flaw: None,
-                trust: None,
-                redirect: None,
-            });
-            Box::new(Tls { version: String::new(), cipher: String::new(), certificate })
-        }),
+        tls: target.script.has_tls().then(|| handshake(None)),
     }
+}
+
+/// Returns a handshake with a certificate that expires in 13 days.
+fn handshake(flaw: Option<Flaw>) -> Box<Tls> {
+    let certificate = Some(Certificate {
+        until: Wall(NOW.0 + 13 * 86_400_000),
+        from: None,
+        issuer: String::new(),
+        flaw,
+        trust: None,
+        redirect: None,
+    });
+    Box::new(Tls { version: String::new(), cipher: String::new(), certificate })
 }
 
 /// What one agent finds at one target in the last ten minutes, every ten seconds.
@@ -551,6 +553,29 @@ fn a_place_that_sees_nothing_says_so() {
     assert!(lines[3].contains("  no data    1.2ms "), "{frame}");
     let [local, boat] = ["\nlocal 9 to fetch", "\nboat away"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
+}
+
+#[test]
+fn status_names_the_flaw_of_a_certificate_once() {
+    let web = target("web", "www.example.org:443");
+    for error in [None, Some("its certificate is for another name"), Some("status 500")] {
+        let mut board = Board::default();
+        board.watch(&[(name("local"), watched(std::slice::from_ref(&web)))]);
+        start(&mut board, &["local"]);
+        for seq in 1..=6 {
+            let at = ago(60 - seq * 10);
+            let result = Sample {
+                failure: error.map(|text| Failure { text: text.to_string(), ..failure(&web) }),
+                tls: Some(handshake(Some(Flaw::OtherName))),
+                ..sample(&web, at, 900, true)
+            };
+            let record = Record { seq, at, body: Body::Result(result) };
+            board.record(&name("local"), Epoch(1), &record, |at| at, at);
+            board.settle(at, &Muted::never());
+        }
+        let status = tables(&board.snapshot(NOW), &[], &[], usize::MAX);
+        assert_eq!(status.matches("is for another name").count(), 1, "{status}");
+    }
 }
 
 #[test]
