@@ -19,6 +19,8 @@ const MONDAY_MS: u64 = 4 * DAY_MS;
 
 /// The prefix that makes a pattern match group names.
 pub const GROUP: &str = "group:";
+/// The prefix with which some commands take an agent instead of a pattern.
+pub(crate) const AGENT: &str = "agent:";
 
 /// A glob pattern for target names, in which `*` matches zero or more characters. With the prefix
 /// `group:`, it matches group names instead.

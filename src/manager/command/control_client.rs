@@ -5,10 +5,10 @@
 
 use std::path::Path;
 
-use super::site_status::AGENT;
 use crate::base::error::{Error, Result};
 use crate::base::json::Field;
 use crate::base::text;
+use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
 use crate::sys::files;
 

@@ -16,8 +16,6 @@ use crate::manager::runtime::Core;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
-/// The prefix of an argument that names an agent.
-pub(super) const AGENT: &str = "agent:";
 /// How far back incidents are listed. They are read from the stored records on each request.
 const RECENT: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of incidents, and of addresses, that are listed.

@@ -16,7 +16,7 @@ use crate::base::time_zone::Zone;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
-use crate::model::maintenance::{GROUP, Pattern, TargetAndGroup, any_matches};
+use crate::model::maintenance::{AGENT, GROUP, Pattern, TargetAndGroup, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Goal, Name};
 
@@ -335,10 +335,24 @@ impl Fleet {
         if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
         }
-        if self.agents.iter().chain(&self.invited).any(|agent| agent.name.as_str() == pattern) {
+        let find_agent = |name: &str| {
+            self.agents.iter().chain(&self.invited).find(|agent| agent.name.as_str() == name)
+        };
+        if find_agent(pattern).is_some() {
             return format!(
                 "no target is named {pattern}, but an agent is: to remove it, run tcpmon-manager revoke {pattern}; to mute it, silence its group"
             );
+        }
+        if let Some(agent) = pattern.strip_prefix(AGENT).and_then(find_agent) {
+            return match self.groups_of(&agent.name).first() {
+                Some(group) => {
+                    format!("{pattern} is not a target: for its site, write {GROUP}{group}")
+                }
+                None => format!(
+                    "{pattern} is not a target and is in no group: name its targets, or run tcpmon-manager set {GROUP}NAME agents={}",
+                    agent.name
+                ),
+            };
         }
         if let Some(group) = pattern.strip_prefix(GROUP) {
             let declared = self.groups.iter().map(|group| &group.name);
@@ -429,6 +443,21 @@ mod tests {
             "no target is named own: did you mean group:own?"
         );
         assert_eq!(fleet.no_match_message("group:owm"), "no group is named owm: did you mean own?");
+    }
+
+    #[test]
+    fn an_agent_given_as_a_target_is_pointed_to_its_group() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        for (pattern, expected) in [
+            ("agent:c3", "agent:c3 is not a target: for its site, write group:c3"),
+            (
+                "agent:hq",
+                "agent:hq is not a target and is in no group: name its targets, or run tcpmon-manager set group:NAME agents=hq",
+            ),
+            ("agent:gone", "no target is named agent:gone"),
+        ] {
+            assert_eq!(fleet.no_match_message(pattern), expected);
+        }
     }
 
     #[test]
