@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -120,6 +120,8 @@ pub struct Shared {
     http_address: Mutex<Option<SocketAddr>>,
     /// The number of clock corrections that have shifted the times of records already on disk.
     pub retroactive_corrections: AtomicUsize,
+    /// Whether the clock was stepped after the agents' states were last saved.
+    pub(crate) has_unsaved_step: AtomicBool,
     /// The embedded agent, which is started on first use.
     built_in: Mutex<Option<EmbeddedAgent>>,
 }
@@ -152,6 +154,7 @@ impl Shared {
             token_file: OnceLock::new(),
             http_address: Mutex::default(),
             retroactive_corrections: AtomicUsize::default(),
+            has_unsaved_step: AtomicBool::default(),
             built_in: Mutex::default(),
             options,
         })

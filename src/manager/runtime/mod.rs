@@ -244,8 +244,9 @@ impl Core {
         let is_retaining = round % RETAIN_ROUNDS == 0;
         // Also save each agent's state in the first round after startup, so that a recent timestamp
         // is on disk. After a reboot, a host without a real-time clock uses that timestamp as a
-        // lower bound for the current time.
-        let is_saving = is_retaining || round == 1;
+        // lower bound for the current time, so it must not outlast a clock step either.
+        let has_stepped = self.has_unsaved_step.swap(false, Ordering::Relaxed);
+        let is_saving = is_retaining || round == 1 || has_stepped;
         for link in self.all_links() {
             link.check_key();
             if link.update_absences() || is_saving {
@@ -385,6 +386,7 @@ impl Core {
             for link in self.all_links() {
                 link.move_times(by_ms);
             }
+            self.has_unsaved_step.store(true, Ordering::Relaxed);
             self.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
         }
         if let Some(change) = change {

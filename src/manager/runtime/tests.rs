@@ -103,6 +103,23 @@ fn clock_jumps_are_reported_and_cause_no_early_alerts() {
     assert_eq!(played.said, expected);
 }
 
+#[test]
+fn a_restart_right_after_a_clock_step_continues_in_the_new_time() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    time::set_wall_at_zero(T0);
+    let mut played = Played::start(0);
+    played.run(10, 0);
+    played.run(315, -24 * HOUR);
+    assert_eq!(
+        played.said.last().unwrap().1,
+        "this host's clock is used again: time moves 1d back"
+    );
+
+    let stopped_at = played.core.now();
+    drop(played);
+    assert!(Played::start(315).core.now().since(stopped_at) <= Duration::from_secs(1));
+}
+
 /// What stops from one moment to the next.
 #[derive(PartialEq)]
 enum Stopped {
