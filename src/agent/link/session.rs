@@ -92,6 +92,8 @@ pub fn admit(
     // exits.
     agent.notifier.notify();
 
+    // The records that announced slowed intervals may have been dropped while this manager was away.
+    agent.prober.repeat_slowed_intervals();
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
         serial,

@@ -250,6 +250,11 @@ impl Prober {
         self.wake.notify_all();
     }
 
+    /// Records the intervals of slowed targets again, for a manager that may have missed them.
+    pub(crate) fn repeat_slowed_intervals(&self) {
+        lock(&self.pool).schedule.repeat_slowed_intervals();
+    }
+
     pub fn load(&self) -> Load {
         let pool = lock(&self.pool);
         Load {

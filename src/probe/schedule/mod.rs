@@ -54,6 +54,9 @@ const AHEAD_DIVISOR: u32 = 200;
 const RECHECK_TAKES: Duration = Duration::from_secs(3);
 /// A successful probe that takes less than this counts as [`Class::Quick`].
 const QUICK_MAX: Duration = Duration::from_secs(1);
+/// How often a slowed interval is announced again. It must be well under an hour, because a report
+/// reads only that far back before its period, and would otherwise take the results to be overdue.
+const REPEAT_SLOWED_MS: u32 = 30 * 60 * 1000;
 /// The capacity that the queue of events keeps while it is empty.
 const EVENTS_KEPT: usize = 16;
 
@@ -118,6 +121,8 @@ struct Slot {
     /// The probe interval that was last reported to managers, which use it to determine when
     /// results are overdue.
     announced_interval_ms: u32,
+    /// The number of probes after which a slowed interval is announced again.
+    probes_until_repeat: u8,
 }
 
 /// The scheduling state of all targets, with a queue ordered by due time.
@@ -369,6 +374,14 @@ impl Schedule {
         }
     }
 
+    /// Makes each target that rate limiting has slowed announce its interval again after its next
+    /// probe.
+    pub(crate) fn repeat_slowed_intervals(&mut self) {
+        for slot in self.slots.iter_mut().flatten() {
+            slot.probes_until_repeat = 0;
+        }
+    }
+
     /// Marks a probe as finished, and schedules the target's next regular probe or an earlier
     /// recheck. Queues an event if rate limiting has changed the target's interval, or if the probe
     /// took so long that later ones must be skipped.
@@ -379,11 +392,8 @@ impl Schedule {
         };
         slot.is_backing_off = slot.needs_backoff(&self.ports, now);
         slot.was_quick = now.since(job.started) < QUICK_MAX;
-        let interval_ms = interval_ms(slot.effective_interval(&self.ports, now));
-        if interval_ms != slot.announced_interval_ms {
-            slot.announced_interval_ms = interval_ms;
-            self.events.push_back(slot.began(true));
-        }
+        let interval = slot.effective_interval(&self.ports, now);
+        self.events.extend(slot.announce_interval(interval));
 
         let tick = slot.next_tick(job.due);
         if let Some(at) = slot.schedule_recheck(is_ok, job, tick, now) {
@@ -454,6 +464,7 @@ impl Slot {
             is_backing_off: false,
             has_turn: false,
             announced_interval_ms: interval_ms(target.interval),
+            probes_until_repeat: 0,
             target,
         }
     }
@@ -462,6 +473,21 @@ impl Slot {
     fn began(&self, resumed: bool) -> Event {
         let interval_ms = self.announced_interval_ms;
         Event::Began { target: Arc::clone(&self.target), interval_ms, resumed }
+    }
+
+    /// Returns an event if the actual `interval` has changed since the last probe, or if it is
+    /// longer than the configured one and due to be repeated.
+    fn announce_interval(&mut self, interval: Duration) -> Option<Event> {
+        let interval_ms = interval_ms(interval);
+        self.probes_until_repeat = self.probes_until_repeat.saturating_sub(1);
+        let is_due = interval > self.target.interval && self.probes_until_repeat == 0;
+        if interval_ms == self.announced_interval_ms && !is_due {
+            return None;
+        }
+        self.announced_interval_ms = interval_ms;
+        self.probes_until_repeat =
+            u8::try_from(REPEAT_SLOWED_MS / interval_ms.max(1)).unwrap_or(u8::MAX);
+        Some(self.began(true))
     }
 
     /// Returns the class in which the target's next probe competes for the budget.

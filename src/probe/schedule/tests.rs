@@ -458,6 +458,39 @@ fn backoff_delays_neither_the_start_nor_the_end_of_an_outage_much() {
     }
 }
 
+/// Probes a port until `until_s`, and returns the seconds at which an interval was announced.
+fn announcements(schedule: &mut Schedule, outcome: ConnectOutcome, until_s: u64) -> Vec<u64> {
+    let mut seconds = Vec::new();
+    while let Some(at) = schedule.next_at().filter(|at| at.0 < until_s * S) {
+        let Some(job) = schedule.take_due(at, SkipReason::Workers) else { continue };
+        schedule.record_connect(&job, outcome, 1, at);
+        schedule.finish(&job, outcome == ConnectOutcome::Accepted, at);
+        let events = schedule.take_events().into_iter();
+        seconds
+            .extend(events.filter(|event| matches!(event, Body::Began { .. })).map(|_| at.0 / S));
+    }
+    seconds
+}
+
+#[test]
+fn a_slowed_interval_is_repeated_every_half_hour_and_on_request() {
+    let mut schedule = schedule(vec![remote_target("ssh", 10)]);
+    let seconds = announcements(&mut schedule, ConnectOutcome::Refused, 6000);
+    assert_eq!(seconds.len(), 4, "{seconds:?}");
+    assert!(seconds.windows(2).all(|pair| pair[1] - pair[0] < 2400), "{seconds:?}");
+
+    schedule.repeat_slowed_intervals();
+    let seconds = announcements(&mut schedule, ConnectOutcome::Refused, 6600);
+    assert!(matches!(seconds[..], [6000..6030]), "{seconds:?}");
+}
+
+#[test]
+fn a_configured_interval_is_never_repeated() {
+    let mut schedule = schedule(vec![remote_target("ssh", 10)]);
+    schedule.repeat_slowed_intervals();
+    assert_eq!(announcements(&mut schedule, ConnectOutcome::Accepted, 6000), [0; 0]);
+}
+
 #[test]
 fn a_port_that_is_known_to_have_no_limit_gets_no_backoff() {
     let results = probe_port(&[remote_target("web", 1)], |now| now < Mono(60 * S));
