@@ -9,10 +9,10 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_incident_length;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    SiteCause, SiteOutage, describe_evidence, describe_trace, trace_during,
+    LineState, SiteCause, SiteOutage, describe_evidence, describe_trace, trace_during,
 };
 use crate::model::alert::{Change, Condition, Subject};
-use crate::model::config::Selection;
+use crate::model::config::{BUILT_IN, Selection};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
@@ -187,9 +187,13 @@ fn describe_other_sites(
 ) -> Option<String> {
     let others = board.agents.all().filter(|other| *other != agent);
     let others = others.map(|other| &board.agents[other]);
-    let (down, fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
+    let (down, mut fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
         .filter(|other| selection.has_agent(&other.name))
         .partition(|other| is_down(other, now));
+    if !down.is_empty() {
+        // The built-in agent stays connected even if the manager's own line is the cause.
+        fine.retain(|other| other.name.as_str() != BUILT_IN || is_line_known(board, other, now));
+    }
     let names: Vec<&str> = down.iter().map(|other| other.name.as_str()).collect();
     let names = format_list(&names, MAX_LISTED_NAMES);
     Some(match (down.len(), fine.len()) {
@@ -202,6 +206,11 @@ fn describe_other_sites(
         (_, 1) => format!("also down: {names}; 1 other site is fine"),
         (_, count) => format!("also down: {names}; {count} other sites are fine"),
     })
+}
+
+fn is_line_known(board: &Board, agent: &LiveAgent, now: Wall) -> bool {
+    let index = board.agents.find(&agent.name);
+    index.is_some_and(|index| board.agents.line(index, now).state != LineState::Unknown)
 }
 
 fn is_down(agent: &LiveAgent, now: Wall) -> bool {

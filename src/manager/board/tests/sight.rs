@@ -171,6 +171,17 @@ fn a_failing_target_without_a_quorum_is_reported_although_an_agent_is_known_to_b
 }
 
 #[test]
+fn a_manager_that_cannot_measure_its_line_suspects_it_when_all_other_sites_are_lost() {
+    let mut scene = Scene::new(Play::new(&["a", "b", "local"], &["web"], MAJORITY), "");
+    scene.run(0..100, &[("a", "+"), ("b", "+"), ("local", "+")]);
+    scene.play.link("a", 100, false);
+    scene.play.link("b", 100, false);
+    scene.run(100..200, &[("local", "+")]);
+    let told = scene.told();
+    assert!(told[0].ends_with("(b), so check the manager's own line"), "{told:?}");
+}
+
+#[test]
 fn a_target_that_another_agent_checks_causes_no_message() {
     let mut scene = Scene::new(Play::new(&["a", "b"], &["web"], MAJORITY), "");
     scene.run(0..300, &[("a", "+"), ("b", "!")]);
