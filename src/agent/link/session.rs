@@ -515,7 +515,7 @@ mod tests {
     use std::ops::Range;
     use std::path::Path;
 
-    use crate::agent::simulated::{SimAgent, SimSession};
+    use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent, SimSession};
     use crate::model::config::agent_config_json;
     use crate::model::record::{Body, Record, SEQ_MAX};
     use crate::model::{Epoch, FailureKind, Id, Mono, Name, ProbeSettings, Revision, Target, Wall};
@@ -663,6 +663,40 @@ mod tests {
             }
         }
         (checks, known.up.len())
+    }
+
+    #[test]
+    fn a_long_flush_delay_holds_back_no_record_that_a_now_message_refers_to() {
+        const FLUSH: Duration = Duration::from_secs(10);
+        let (_time, _disk) = (time::start(1), disk::start());
+        let name = "a".parse().unwrap();
+        let mut agent =
+            SimAgent::start_with_flush(Path::new("/a"), &name, 64 << 20, FLUSH).unwrap();
+        let (_, mut session) = agent.accept(&hello()).unwrap();
+        configure(&mut session, 1);
+        let succeed = |_: &Target| (Duration::from_millis(1), None);
+        // Probe until a routine result is waiting.
+        let mut now = Mono(0);
+        while now < Mono(60_000 * MS) || agent.step(succeed).is_empty() {
+            agent.step(succeed);
+            now = agent.next_at().unwrap();
+            time::set_mono(now);
+        }
+
+        let resume = Message::Resume(vec![(agent.epoch(), 0).into()]).line();
+        session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
+        let mut known = Known::default();
+        let mut deliver = || {
+            while let out @ [_, ..] = &session.next_output()[..] {
+                let lines = out.split(|b| *b == b'\n').filter(|line| !line.is_empty());
+                lines.for_each(|line| known.take(line));
+            }
+            known.mark - known.last
+        };
+        assert_eq!(deliver(), 1);
+        time::set_mono(now.after(FLUSH_DEFAULT));
+        agent.step(succeed);
+        assert_eq!(deliver(), 0);
     }
 
     #[test]

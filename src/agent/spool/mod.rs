@@ -169,6 +169,12 @@ impl Spool {
         seq
     }
 
+    /// Writes the queued records within [`FLUSH_DEFAULT`], even if the flush delay is longer.
+    pub(crate) fn expedite(&self) {
+        lock(&self.queue).expedite(clock::mono().after(FLUSH_DEFAULT));
+        self.wake_writer.notify_one();
+    }
+
     /// Returns the sequence number of the latest record.
     pub fn last(&self) -> u64 {
         lock(&self.queue).last

@@ -81,6 +81,11 @@ impl Queue {
         self.count += 1;
     }
 
+    /// Brings the next write forward to `deadline`, unless it is due earlier.
+    pub fn expedite(&mut self, deadline: Mono) {
+        self.write_by = self.write_by.min(deadline);
+    }
+
     fn unwritten_bytes(&self) -> usize {
         self.lines.len() - self.written_bytes
     }

@@ -44,9 +44,19 @@ pub type Finding = (Duration, Option<FailureKind>);
 impl SimAgent {
     /// Starts an agent on the data in `dir`, with the given spool limit.
     pub fn start(dir: &Path, name: &Name, spool_limit: u64) -> Result<SimAgent> {
+        SimAgent::start_with_flush(dir, name, spool_limit, FLUSH_DEFAULT)
+    }
+
+    /// Like [`SimAgent::start`], with the given value of `--flush`.
+    pub(crate) fn start_with_flush(
+        dir: &Path,
+        name: &Name,
+        spool_limit: u64,
+        flush: Duration,
+    ) -> Result<SimAgent> {
         crate::sys::files::ensure_dir(dir)?;
         let usual = AgentOptions::built_in(name, Duration::ZERO);
-        let spool = spool::SpoolOptions { limit: spool_limit, ..usual.spool };
+        let spool = spool::SpoolOptions { limit: spool_limit, flush, ..usual.spool };
         let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();

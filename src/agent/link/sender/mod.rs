@@ -225,6 +225,8 @@ impl Sender {
     fn push_states(&mut self, urgent_max: usize, total_max: usize, out: &mut Vec<u8>) {
         let epoch = self.session.epoch();
         let (seq, targets) = self.states.take(&self.session.agent.recorder, urgent_max, total_max);
+        // The manager treats these states as provisional until it has the records up to `seq`.
+        self.session.agent.recorder.spool.expedite();
         push(out, &Message::Now { epoch, seq, targets });
     }
 

@@ -42,7 +42,7 @@ pub struct LinkState {
     /// The number of stored records that the manager has yet to fetch from the agent.
     pub to_fetch: u64,
     /// The end of the agent's backlog: the position (epoch and sequence number) of the newest
-    /// record that it had when it connected.
+    /// record that it had written when it connected.
     pub(crate) backlog_end: Option<(Epoch, u64)>,
     /// The number of records in the agent's on-disk spool, including those that the manager has
     /// already fetched.

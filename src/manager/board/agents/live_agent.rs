@@ -36,7 +36,8 @@ pub(in crate::manager::board) struct LiveAgent {
     router: RecordRouter,
     /// The position of the most recently received record.
     pub newest: Option<(Epoch, u64)>,
-    /// The position of the last record in the agent's backlog, until that record has arrived.
+    /// The position of the last record that the agent's latest results reflect, until that record
+    /// has arrived. It can be later than [`LinkState::backlog_end`].
     pub awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down, while it is down.
     pub uplink_down: Option<Wall>,

@@ -238,6 +238,11 @@ impl Sites {
         let agent = &agents[index.0];
         let from = self.sites[index].lost_at?;
         let link = agent.connected_link().filter(|link| has_caught_up(agent, link, now))?;
+        // The agent's latest results can be newer than the end of its backlog. Until the records
+        // reach them, the rows show provisional timelines, in which the whole disconnection is a gap.
+        if agent.awaited_record.is_some() {
+            return None;
+        }
         let span = Span { from, until: link.since };
         let length = span.until.since(span.from);
         let is_unexplained = length >= RESTART_MAX

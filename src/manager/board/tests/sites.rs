@@ -205,6 +205,34 @@ fn an_agent_that_neither_delivered_nor_probed_was_down() {
 }
 
 #[test]
+fn an_absence_is_evaluated_only_when_the_records_have_reached_the_latest_results() {
+    for (what, first_probe, expected) in [
+        ("it kept probing", 110, "agent a connected after 3m10s"),
+        ("it slept", 280, "a was down for 3m10s, for an unknown reason; agent a is back"),
+    ] {
+        let mut play = lost_branch(&["a"], "10.0.0.7");
+        let backlog: Vec<u64> = (first_probe..290).step_by(10).collect();
+        let count = backlog.len() as u64;
+        play.regain("a", E, count, Some(PathState::default()));
+        // The agent has one more result, which it had not written yet when it connected.
+        let latest = TargetNow {
+            target: name("web"),
+            address: "10.0.0.7:80".parse().unwrap(),
+            ok: true,
+            at: at(290),
+            us: 1_000,
+            since: at(80),
+            failure: None,
+        };
+        play.board.apply_latest_results(&name("a"), E, play.seq + count + 1, &[latest], at(290));
+        for second in backlog.into_iter().chain([290]) {
+            play.deliver(E, second, answer(second), 290);
+        }
+        assert_eq!(play.about_agent(), [expected], "{what}");
+    }
+}
+
+#[test]
 fn a_connected_agent_names_the_part_of_its_network_that_is_down() {
     let mut play = Play::new(&["a"], &["web"], MAJORITY);
     play.rows(10, "a", "+ o");
