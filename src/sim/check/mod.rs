@@ -148,7 +148,8 @@ pub struct Truth {
     acked: Acked,
     /// The highest number ever acknowledged, even if the manager has since lost those records.
     acked_ever: Acked,
-    /// The position at which each manager last resumed each epoch, which is 0 while its disk fails.
+    /// The lowest position that each manager has given for each epoch in its latest session. It is 0
+    /// if its disk failed.
     resumed: Acked,
     /// The last record of each epoch that an agent has reported to each running manager.
     announced: Acked,
@@ -195,6 +196,7 @@ impl Truth {
     /// Records that agent `a` has connected to manager `m`.
     pub fn knows(&mut self, a: usize, m: usize) {
         self.agents[a].known.insert(m);
+        self.resumed.retain(|(by, epoch), _| *by != m || self.owner.get(epoch) != Some(&a));
         self.agents[a].met.entry(m).or_insert(clock::mono());
     }
 
@@ -293,7 +295,11 @@ impl Truth {
                 Ok(Message::Resume(cursors)) => {
                     let output = cursors.into_iter().map(|cursor| (cursor.epoch, cursor.seq));
                     let output = output.collect::<Vec<_>>();
-                    self.resumed.extend(output.iter().map(|(epoch, seq)| ((m, *epoch), *seq)));
+                    // An agent that was told to start from zero compares nothing in that session.
+                    for (epoch, seq) in &output {
+                        let lowest = self.resumed.entry((m, *epoch)).or_insert(*seq);
+                        *lowest = (*lowest).min(*seq);
+                    }
                     output
                 }
                 _ => Vec::new(),
