@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::exactly_once::Key;
 use super::{CheckResult, Fleet};
 use crate::model::Mono;
 use crate::sys::clock;
@@ -30,8 +31,12 @@ impl Fleet {
                 let Some(manager) = manager.filter(|_| wire.is_quick_since(settled)) else {
                     continue;
                 };
-                let latest = manager.latest(&host.name).into_iter();
-                let shown = latest.filter_map(|key| made.0.get(&key)).max();
+                // Ignore the names, because the board shows a renamed target under its new one.
+                let latest = manager.latest(&host.name);
+                let is_shown = |(_, at, us): &Key| {
+                    latest.iter().any(|(_, shown_at, shown_us)| (shown_at, shown_us) == (at, us))
+                };
+                let shown = made.0.iter().filter(|(key, _)| is_shown(key)).map(|(_, at)| at).max();
                 if shown < due {
                     return Err(format!(
                         "the latest result of agent {a} on the board of manager {m} is of {shown:?}, and it has told of one of {due:?}"
