@@ -60,6 +60,8 @@ pub struct Fleet {
     fault_at: Option<Mono>,
     pub crashes: Option<Crashes>,
     receivers_down_until: Mono,
+    /// When a manager last adopted a new time.
+    clock_stepped_at: Mono,
     /// The quality of all connections, or `None` to choose one at random for each.
     pub quality: Option<Quality>,
     /// The messages that each manager's receiver has received.
@@ -110,6 +112,7 @@ impl Fleet {
             fault_at: None,
             crashes: None,
             receivers_down_until: Mono(0),
+            clock_stepped_at: Mono(0),
             history_limit,
             trace: Vec::new(),
             hash: 0,
@@ -183,7 +186,11 @@ impl Fleet {
         while clock::mono() < until && self.managers.iter().any(fails_to_notify) {
             self.run_until(clock::mono().after(Duration::from_secs(1)))?;
         }
-        self.run_until(clock::mono().after(CALM_DURATION))?;
+        // A manager follows a step of its host's clock only after minutes, so that can happen here.
+        let recovered_at = clock::mono();
+        while clock::mono() < recovered_at.max(self.clock_stepped_at).after(CALM_DURATION) {
+            self.run_until(recovered_at.max(self.clock_stepped_at).after(CALM_DURATION))?;
+        }
         let found = self.check_calm();
         found.map_err(|text| self.violation(text))
     }
@@ -373,6 +380,9 @@ impl Fleet {
                 self.truth.alerts_saved(m);
             }
             notices.extend(manager.notices());
+            if notices.iter().any(|notice| notice.starts_with("this host's clock is used again")) {
+                self.clock_stepped_at = now;
+            }
             notices.iter().for_each(|notice| self.log_event(notice));
             return wrong;
         }
