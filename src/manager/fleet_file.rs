@@ -3,7 +3,7 @@
 //! The data directory holds a copy of the last fleet file that was applied, so that a manager can
 //! still start if the file has become invalid. It also holds the catalogue.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf, absolute};
 use std::slice::from_mut;
 use std::sync::Arc;
@@ -22,7 +22,9 @@ use crate::model::config::{
 };
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
-use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, Owner, StateFile};
+use crate::sys::files::{
+    self, Account, FileOperation, KeyFile, KeyHolder, OthersAccess, Owner, StateFile,
+};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -39,53 +41,23 @@ pub const READ: FileOperation = FileOperation("@read", |path, _| {
 /// Replaces the fleet file, running as the file's owner, provided that it still has the expected
 /// content.
 ///
-/// The input has three parts: the length of the expected content (a little-endian `usize`), the
-/// expected content itself, and the new content. The output is `None` if the file has changed in
-/// the meantime, and otherwise a warning for the user, which is normally empty.
-///
-/// If the new content adds a secret, the file is made unreadable to other users.
+/// The input is the new access of other users (a byte), the length of the expected content (a
+/// little-endian `usize`), that content, and the new content. The output is `None` if the file has
+/// changed in the meantime.
 pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
-    let contents = input
-        .split_first_chunk()
-        .and_then(|(len, rest)| rest.split_at_checked(usize::from_le_bytes(*len)));
-    let Some((expected, new)) = contents else {
+    let parts = input.split_first().and_then(|(others, rest)| {
+        let (len, rest) = rest.split_first_chunk()?;
+        Some((*others, rest.split_at_checked(usize::from_le_bytes(*len))?))
+    });
+    let Some((others, (expected, new))) = parts else {
         return Err(Error::new("expected the old and the new content"));
     };
-    let [before, after] = [expected, new].map(|text| {
-        let fleet = parse_fleet(text, KeyRule::Waived);
-        fleet.map(|fleet| WrittenSecrets::of(&fleet)).unwrap_or_default()
-    });
-    let added = after.added_since(&before);
-    let mut warning = String::new();
-    let is_saved = if is_public_service_file(path) {
-        let subject = format!("{} is readable by all users", path.display());
-        if added == Secrecy::Credential {
-            return Err(Error::new(format!(
-                "{subject}, so it must not contain a password or token: {USE_VARIABLE}"
-            )));
-        }
-        if !after.is_empty() {
-            warning = format!(
-                "warning: {subject}, and contains a secret such as a webhook's URL: {USE_VARIABLE}\n"
-            );
-        }
-        files::replace_if_unchanged(path, expected, new)?
-    } else if added >= Secrecy::Secret {
-        files::replace_secret_if_unchanged(path, expected, new)?
-    } else {
-        files::replace_if_unchanged(path, expected, new)?
-    };
-    Ok(is_saved.then(|| warning.into_bytes()))
+    let others = (others != SAME_ACCESS).then_some(OthersAccess(others));
+    Ok(files::compare_and_replace(path, expected, new, others)?.then(Vec::new))
 });
 
-const USE_VARIABLE: &str =
-    "write ${NAME} instead, in single quotes, and set NAME in the service's environment";
-
-/// Returns whether `path` is a world-readable file in the installed service's configuration
-/// directory. It can't be made private, because the service runs as another user.
-fn is_public_service_file(path: &Path) -> bool {
-    base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR) && files::is_world_readable(path)
-}
+/// The first byte of the input of [`REPLACE`] if the file is to keep its mode.
+const SAME_ACCESS: u8 = u8::MAX;
 
 /// The path suffix of the directory that holds the installed service's fleet file.
 const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
@@ -180,7 +152,7 @@ pub fn read(path: &Path) -> Result<Fleet> {
 /// Applies `change` to a fleet file, creating the file if it does not exist.
 ///
 /// If another process modifies the file in the meantime, `change` is called again on the new
-/// content.
+/// content. If the result contains a secret, other users lose access to the file.
 ///
 /// # Errors
 ///
@@ -191,7 +163,7 @@ pub fn change<T>(
     rule: KeyRule,
     change: impl FnMut(&mut Fleet) -> Result<T>,
 ) -> Result<T> {
-    revise(path, rule, change).map(|(output, _)| output)
+    revise(path, None, rule, change).map(|(output, _)| output)
 }
 
 /// A saved change to a fleet file.
@@ -199,28 +171,39 @@ pub(crate) struct Revision {
     /// The previous content, or `None` if the file is new.
     before: Option<Vec<u8>>,
     after: String,
+    /// The access that other users had, if the change has taken it away.
+    withdrawn: Option<OthersAccess>,
 }
 
 impl Revision {
-    /// Restores the previous content. Returns `false` if there was none, or if another process has
-    /// changed the file since.
+    /// Restores the previous content and mode. Returns `false` if there was no file, or if another
+    /// process has changed it since.
     pub(crate) fn undo(&self, path: &Path) -> Result<bool> {
         let Some(before) = &self.before else { return Ok(false) };
-        replace(path, self.after.as_bytes(), before)
+        replace(path, self.after.as_bytes(), before, self.withdrawn)
     }
 
     /// Saves the change again after [`Revision::undo`].
     pub(crate) fn redo(&self, path: &Path) -> Result<()> {
-        if replace(path, self.before.as_deref().unwrap_or_default(), self.after.as_bytes())? {
+        let before = self.before.as_deref().unwrap_or_default();
+        let others = self.withdrawn.and(Some(OthersAccess::NONE));
+        if replace(path, before, self.after.as_bytes(), others)? {
             return Ok(());
         }
         Err(Error::new(format!("another process has changed {}: try again", path.display())))
     }
+
+    /// Returns whether the change has closed the file to other users.
+    pub(crate) fn made_private(&self) -> bool {
+        self.withdrawn.is_some_and(OthersAccess::can_read)
+    }
 }
 
-/// Like [`change`], but also returns what was saved, or `None` if the fleet is as it was.
+/// Like [`change`], but also returns what was saved, or `None` if the fleet is as it was. The
+/// manager whose data directory is `data` keeps its access to the file.
 pub(crate) fn revise<T>(
     path: &Path,
+    data: Option<&Path>,
     rule: KeyRule,
     mut change: impl FnMut(&mut Fleet) -> Result<T>,
 ) -> Result<(T, Option<Revision>)> {
@@ -235,7 +218,10 @@ pub(crate) fn revise<T>(
         // Compare the text, because an entry that was parsed again lacks its derived fields.
         let mut text = fleet.to_json();
         let text_before = before.to_json();
+        let access = OthersAccess::of(path);
+        let reader = if access.can_read() { OutsideReader::of(path, data) } else { None };
         if text == text_before {
+            warn_if_exposed(path, &WrittenSecrets::of(&before), reader);
             return Ok((output, None));
         }
         if let Some(original) = bytes.as_ref().filter(|bytes| **bytes != text_before.as_bytes()) {
@@ -246,24 +232,117 @@ pub(crate) fn revise<T>(
             return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
         }
         let rule = effective_key_rule(path, rule);
-        if let Err(problems) = find_problems(text.as_bytes(), path, rule, KeyFiles::Open) {
-            let lines = problems.iter().map(|problem| describe_problem(&text, problem));
-            return Err(Error::new(lines.collect::<Vec<_>>().join("\n")));
-        }
+        let after =
+            find_problems(text.as_bytes(), path, rule, KeyFiles::Open).map_err(|found| {
+                let lines = found.iter().map(|problem| describe_problem(&text, problem));
+                Error::new(lines.collect::<Vec<_>>().join("\n"))
+            })?;
 
-        if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes())? {
-            return Ok((output, Some(Revision { before: bytes, after: text })));
+        let secrets = WrittenSecrets::of(&after);
+        if let Some(reader) = reader {
+            reader.check_addition(path, secrets.added_since(&WrittenSecrets::of(&before)))?;
+        }
+        let others = (!secrets.is_empty() && reader.is_none()).then_some(OthersAccess::NONE);
+        if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes(), others)? {
+            let revision =
+                Revision { before: bytes, after: text, withdrawn: others.and(Some(access)) };
+            if !warn_if_exposed(path, &secrets, reader)
+                && revision.made_private()
+                && io::stderr().is_terminal()
+            {
+                print_notice(&format!("other users can no longer read {}", path.display()));
+            }
+            return Ok((output, Some(revision)));
         }
     }
 }
 
-/// Runs [`REPLACE`], and prints its warning. Returns `false` if the content is not as `expected`.
-fn replace(path: &Path, expected: &[u8], new: &[u8]) -> Result<bool> {
-    let input = [&expected.len().to_le_bytes(), expected, new].concat();
-    let Some(warning) = REPLACE.run(path, &input)? else { return Ok(false) };
-    let warning = text::escape_lines(&String::from_utf8_lossy(&warning));
-    let _ = io::stderr().write_all(warning.as_bytes());
-    Ok(true)
+/// Runs [`REPLACE`]. Returns `false` if the content is not as `expected`.
+fn replace(path: &Path, expected: &[u8], new: &[u8], others: Option<OthersAccess>) -> Result<bool> {
+    let others = others.map_or(SAME_ACCESS, |access| access.0);
+    let input = [&[others][..], &expected.len().to_le_bytes(), expected, new].concat();
+    Ok(REPLACE.run(path, &input)?.is_some())
+}
+
+/// A manager that can read its fleet file only as long as all users can.
+#[derive(Clone, Copy)]
+enum OutsideReader {
+    /// The installed service, which may get a new user ID at every start.
+    Service,
+    User(Account),
+}
+
+impl OutsideReader {
+    /// Returns the manager that would be locked out if the file at `path` became private.
+    fn of(path: &Path, data: Option<&Path>) -> Option<OutsideReader> {
+        if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR) {
+            return Some(OutsideReader::Service);
+        }
+        // The manager has created this record, so its owner is known even while it is stopped.
+        let record = last_path_file(data?);
+        let used = String::from_utf8(READ.run(&record, b"").ok()??).ok()?;
+        let manager = Account::owning(&record).filter(|_| is_same_file(used.as_ref(), path))?;
+        let file = Account::owning(path)?;
+        // Root's group is usually what `chown -R USER` has left behind.
+        let shares_group = manager.gid == file.gid && manager.gid != 0;
+        let keeps_access = manager.uid == 0 || manager.uid == file.uid || shares_group;
+        (!keeps_access).then_some(OutsideReader::User(manager))
+    }
+
+    /// Refuses an edit that adds too sensitive a secret to the readable file. Secrets that it has
+    /// already only draw a warning, or they would block every edit, even a revocation.
+    fn check_addition(self, path: &Path, added: Secrecy) -> Result<()> {
+        let (limit, what) = match self {
+            OutsideReader::Service => (Secrecy::Credential, "a password or token"),
+            OutsideReader::User(_) => (Secrecy::Secret, "a secret"),
+        };
+        if added < limit {
+            return Ok(());
+        }
+        Err(Error::new(format!(
+            "{} is readable by all users, so it must not contain {what}: {}",
+            path.display(),
+            self.remedy(path)
+        )))
+    }
+
+    fn remedy(self, path: &Path) -> String {
+        let path = path.display();
+        match self {
+            OutsideReader::Service => "write ${NAME} instead (${env:NAME} in a path or body), in \
+                                       single quotes, and set NAME in the service's environment"
+                .to_string(),
+            OutsideReader::User(Account { uid, gid }) => {
+                let group = if gid == 0 { "GROUP".to_string() } else { gid.to_string() };
+                format!(
+                    "the manager runs as user {uid}; to make the file private without locking it \
+                     out, run: chgrp {group} {path} && chmod 640 {path}"
+                )
+            }
+        }
+    }
+}
+
+/// Prints a warning if all users can read a file with `secrets`, and returns whether it did.
+fn warn_if_exposed(path: &Path, secrets: &WrittenSecrets, reader: Option<OutsideReader>) -> bool {
+    if secrets.is_empty() || !OthersAccess::of(path).can_read() {
+        return false;
+    }
+    let shown = path.display();
+    let remedy = reader.map_or_else(|| format!("chmod o= {shown}"), |reader| reader.remedy(path));
+    print_notice(&format!(
+        "warning: {shown} is readable by all users, and contains a secret: {remedy}"
+    ));
+    true
+}
+
+fn print_notice(line: &str) {
+    let _ = writeln!(io::stderr(), "{}", text::escape(line));
+}
+
+pub(crate) fn is_same_file(first: &Path, second: &Path) -> bool {
+    let resolve = |path: &Path| path.canonicalize().unwrap_or_else(|_| absolute_path(path));
+    resolve(first) == resolve(second)
 }
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
@@ -507,40 +586,48 @@ fn load_window_zones(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::key::{Key, Rights};
 
     #[cfg(unix)]
     #[test]
-    fn a_new_secret_makes_a_file_private_unless_the_service_needs_it() {
+    fn a_secret_makes_a_file_private_unless_the_service_needs_it() {
         use std::os::unix::fs::PermissionsExt;
 
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(dir.path().join(SERVICE_CONFIG_DIR)).unwrap();
         let service = "etc/tcpmon/fleet.json";
+        let plain = r#"{"targets": ["b h:1"]}"#;
         let login = r#"{"targets": ["a https://me:pw@h/"]}"#;
         let login_and_more = r#"{"targets": ["a https://me:pw@h/", "b h:1"]}"#;
         let webhook = r#"{"alerts": [{"name": "a", "webhook": "https://h/topic"}]}"#;
         for (file, before, after, expected) in [
-            ("fleet.json", "{}", webhook, "private"),
-            ("fleet.json", "{}", r#"{"targets": ["b h:1"]}"#, "public"),
-            (service, "{}", login, "refused"),
-            (service, "{}", webhook, "warned"),
-            (service, login, login_and_more, "warned"),
-            (service, login, "{}", "public"),
+            ("fleet.json", "{}", webhook, Some(0o640)),
+            ("fleet.json", login, login_and_more, Some(0o640)),
+            ("fleet.json", login, plain, Some(0o644)),
+            (service, "{}", login, None),
+            (service, "{}", webhook, Some(0o644)),
+            (service, login, login_and_more, Some(0o644)),
         ] {
             let path = dir.path().join(file);
+            let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
             std::fs::write(&path, before).unwrap();
             std::fs::set_permissions(&path, PermissionsExt::from_mode(0o644)).unwrap();
-            let input = [&before.len().to_le_bytes(), before.as_bytes(), after.as_bytes()].concat();
-            let outcome = match REPLACE.run(&path, &input) {
-                Err(_) => "refused",
-                Ok(_) if !files::is_world_readable(&path) => "private",
-                Ok(warning) if warning.as_ref().is_some_and(Vec::is_empty) => "public",
-                Ok(_) => "warned",
-            };
-            assert_eq!(outcome, expected, "{file} {after}");
+            let revised = revise(&path, None, KeyRule::Waived, |fleet| {
+                *fleet = parse_fleet(after.as_bytes(), KeyRule::Waived).unwrap();
+                Ok(())
+            });
+            assert_eq!(revised.is_ok().then(mode), expected, "{file} {after}");
+            if let Ok(((), Some(revision))) = revised {
+                assert!(revision.undo(&path).unwrap());
+                assert_eq!(
+                    (std::fs::read_to_string(&path).unwrap(), mode()),
+                    (before.into(), 0o644)
+                );
+                revision.redo(&path).unwrap();
+                assert_eq!(Some(mode()), expected);
+            }
         }
     }
-    use crate::model::key::{Key, Rights};
 
     #[test]
     fn a_fleet_is_checked_with_its_key_files() {

@@ -133,3 +133,37 @@ fn a_forgotten_agent_leaves_only_what_other_targets_need() {
     let report = site.reading(&["report"]);
     assert!(!report.lines().any(|line| line.starts_with("pi ")), "{report}");
 }
+
+#[test]
+fn concurrent_edits_lose_nothing_even_if_some_are_killed() {
+    let site = Site::new(1);
+    write_fleet(&site);
+    // Earlier releases leave such a lock when they are killed.
+    for leftover in [".fleet.json.lock", ".fleet.json.0123456789abcdef.tmp"] {
+        fs::write(site.path(leftover), "").unwrap();
+    }
+    let add = |index: usize| {
+        let target = format!("new{index}=http://me:secret@127.0.0.1:{}/", 100 + index);
+        Running::start(&mut site.reading_command(&["add", &target]))
+    };
+    let mut edits: Vec<(usize, Running)> = (0..50).map(|index| (index, add(index))).collect();
+    let mut saved = Vec::new();
+    while let Some((index, mut edit)) = edits.pop() {
+        if index % 4 == 0 {
+            edit.kill();
+        } else {
+            edit.finish().code(0);
+            saved.push(index);
+        }
+    }
+    add(50).finish().code(0);
+
+    let fleet = fs::read_to_string(site.path("fleet.json")).unwrap();
+    for index in saved {
+        assert!(fleet.contains(&format!("\"new{index}\"")), "new{index} is missing from {fleet}");
+    }
+    for entry in fs::read_dir(site.path("")).unwrap() {
+        let name = entry.unwrap().file_name();
+        assert!(!name.to_string_lossy().starts_with(".fleet.json"), "{name:?}");
+    }
+}

@@ -10,7 +10,7 @@ use crate::base::time_zone::Zone;
 use crate::manager::command::args::{self, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::command::live::AskManager;
-use crate::manager::fleet_file::{self, READ, absolute_path};
+use crate::manager::fleet_file::{self, READ, is_same_file};
 use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
@@ -21,6 +21,8 @@ use crate::sys::files;
 pub(super) const JSON: &str = "--json  print what has changed as a JSON document";
 /// The number of heartbeat URLs to ask for in one request. The limit keeps requests small.
 const URLS_PER_REQUEST: usize = 20;
+const PRIVATE_FILE_HINT: &str = "\na secret closes the file to other users; if that includes the \
+                                 manager, give the file to the manager's group with chgrp";
 
 /// Runs a command that edits the fleet file, and returns the text to print.
 pub(super) type EditCommand = fn(&Args, &FleetEditor<'_>) -> Result<String, EarlyExit>;
@@ -86,11 +88,6 @@ impl FleetEditor<'static> {
     }
 }
 
-fn is_same_file(first: &Path, second: &Path) -> bool {
-    let resolve = |path: &Path| path.canonicalize().unwrap_or_else(|_| absolute_path(path));
-    resolve(first) == resolve(second)
-}
-
 impl FleetEditor<'_> {
     /// Applies `change` to the file, and returns once the manager, if there is one, has loaded it.
     ///
@@ -102,7 +99,8 @@ impl FleetEditor<'_> {
         &self,
         mut change: impl FnMut(&mut Fleet) -> Result<T>,
     ) -> Result<Edited<T>> {
-        let (output, revision) = fleet_file::revise(&self.path, self.key_rule, |fleet| {
+        let data = self.data.as_deref();
+        let (output, revision) = fleet_file::revise(&self.path, data, self.key_rule, |fleet| {
             let output = change(fleet)?;
             if let Caller::Menu { zone, .. } = &self.caller {
                 set_zone_of_new_file(fleet, &self.path, zone.as_ref());
@@ -121,8 +119,9 @@ impl FleetEditor<'_> {
         let Err(error) = loaded else { return Ok(Edited { output, is_changed: true }) };
         if revision.undo(&self.path)? {
             if self.reload().is_ok() {
+                let hint = if revision.made_private() { PRIVATE_FILE_HINT } else { "" };
                 return Err(Error::new(format!(
-                    "{error}\nthe manager didn't accept the edit, so nothing was changed"
+                    "{error}\nthe manager didn't accept the edit, so nothing was changed{hint}"
                 )));
             }
             // The edit isn't the cause, and may be one of several steps that repair the file.

@@ -13,7 +13,6 @@ use crate::base::json;
 use crate::base::units::{AddressScope, Host, HostPort};
 use crate::manager::command::args::{self, DATA, fleet_path};
 use crate::manager::command::control_client;
-use crate::manager::command::live::AskManager;
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
@@ -62,11 +61,10 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     let group = args.parsed("--group", str::parse::<Name>)?;
     let data = args::data_dir(args)?;
 
-    let ask = |words: &[&str]| control_client::send_request_or_fail(&data, words);
     let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
-    let invitation = ask(&request)?;
-    let text = add_invited_agent(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?;
+    let invitation = control_client::send_request_or_fail(&data, &request)?;
+    let text = add_invited_agent(&data, &fleet_path(args)?, &name, group.as_ref(), &invitation)?;
     if !args.flag("--json") {
         return Ok(text);
     }
@@ -85,14 +83,14 @@ fn join_command(invitation: &str) -> String {
 }
 
 /// Adds an invited agent to the fleet file, and returns the command to run on the agent's host.
-pub fn add_invited_agent(
-    ask: &AskManager,
+fn add_invited_agent(
+    data: &Path,
     path: &Path,
     name: &Name,
     group: Option<&Name>,
     invitation: &str,
 ) -> Result<String> {
-    fleet_file::change(path, KeyRule::Waived, |fleet| {
+    fleet_file::revise(path, Some(data), KeyRule::Waived, |fleet| {
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
             Some(agent) => agent.use_join_key(),
             None => fleet.agents.push(FleetAgent::new(name.clone(), Contact::DialsIn)),
@@ -102,7 +100,7 @@ pub fn add_invited_agent(
         }
         Ok(())
     })?;
-    ask(&[control_client::LOAD])?;
+    control_client::send_request_or_fail(data, &[control_client::LOAD])?;
 
     let mut out = join_command(invitation) + "\n";
     if std::io::stdout().is_terminal() {
@@ -201,7 +199,7 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         ))));
     }
 
-    let message = fleet_file::change(&path, KeyRule::Waived, |fleet| {
+    let (message, _) = fleet_file::revise(&path, Some(&data), KeyRule::Waived, |fleet| {
         let message = remove_revoked(fleet, &name, &path)?;
         // If the agent stays in the fleet, give it a random key that nobody knows. It would
         // otherwise fall back to the default key file, which may hold the very key that is being

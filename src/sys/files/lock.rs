@@ -1,28 +1,35 @@
-//! An exclusive lock on a data directory. The kernel releases the lock however the process ends, so
-//! it cannot become stale.
+//! Exclusive locks on a data directory, and on a file that is being edited. The kernel releases a
+//! lock however the process ends, so it cannot become stale.
 //!
-//! On Linux, the lock is a Unix socket named `lock` in the directory. A socket that refuses
-//! connections was left by a dead process and can be replaced. To stop two processes from replacing
-//! it at once, each first binds an abstract socket (see unix(7)) named after the directory's device
-//! and inode. Any user can bind that name, so a process that holds only the abstract socket is
-//! ignored after a timeout. On file systems without sockets, the abstract socket is the only lock.
+//! On Linux, the lock is a Unix socket in the directory. A socket that refuses connections was left
+//! by a dead process and can be replaced. To stop two processes from replacing it at once, each
+//! first binds an abstract socket (see unix(7)) named after the directory's device and inode. Any
+//! user can bind that name, so a process that holds only the abstract socket is ignored after a
+//! timeout. On file systems without sockets, the abstract socket is the only lock.
 //!
-//! On macOS and the BSDs, the file `lock` is opened and locked atomically with `O_EXLOCK` (see
-//! open(2)). On Windows, it is opened with sharing disabled.
+//! On macOS and the BSDs, the lock is a file that is opened and locked atomically with `O_EXLOCK`
+//! (see open(2)). On Windows, it is opened with sharing disabled.
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use crate::base::error::{Context, Error, Result};
+use crate::sys::clock;
 
 /// The control socket's name in the data directory.
 pub const CONTROL_SOCKET: &str = "control";
 
 pub use system::{DirLock, still_locks};
 
-/// How often a lock that is taken is tried, and the time between those tries.
+/// The name of a data directory's lock.
+const LOCK: &str = "lock";
+
+/// How often the lock of a data directory is tried, and the time between those tries.
 const LOCK_TRIES: u32 = 50;
-const LOCK_RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+/// How long an edit waits for the others. Each takes about as long as two fsyncs.
+const EDIT_LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Locks an existing directory. Fails if another process still holds the lock after a second.
 ///
@@ -33,7 +40,7 @@ pub fn lock(dir: &Path) -> Result<DirLock> {
         if let Some(lock) = try_lock(dir)? {
             return Ok(lock);
         }
-        crate::sys::clock::sleep(LOCK_RETRY_INTERVAL);
+        clock::sleep(LOCK_RETRY_INTERVAL);
     }
     let dir = super::display_path(dir);
     Err(Error::new(format!(
@@ -43,7 +50,7 @@ pub fn lock(dir: &Path) -> Result<DirLock> {
 
 /// Locks an existing directory, or returns `None` if another process holds the lock.
 pub fn try_lock(dir: &Path) -> Result<Option<DirLock>> {
-    match system::acquire(dir) {
+    match system::acquire(&dir.join(LOCK)) {
         Ok(lock) => Ok(Some(lock)),
         Err(cause) if system::is_contended(&cause) => Ok(None),
         Err(cause) => Err(cause).context(|| format!("lock data directory {}", dir.display())),
@@ -55,20 +62,42 @@ pub fn is_locked(dir: &Path) -> Result<bool> {
     Ok(dir.is_dir() && try_lock(dir)?.is_none())
 }
 
+/// Waits for the lock at `path`, runs `edit`, and removes the lock's file.
+pub(super) fn with_lock<T>(path: &Path, edit: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    let deadline = clock::mono().after(EDIT_LOCK_TIMEOUT);
+    let lock = loop {
+        match system::acquire(path) {
+            Err(cause) if system::is_contended(&cause) => clock::sleep(LOCK_RETRY_INTERVAL),
+            lock => break lock?,
+        }
+        if clock::mono() > deadline {
+            return Err(io::Error::other("another process is still editing it; try again later"));
+        }
+    };
+    let outcome = edit();
+    // Windows can't remove a file that is open. Elsewhere, the next holder's file would be at risk.
+    if cfg!(windows) {
+        drop(lock);
+    }
+    let _ = std::fs::remove_file(path);
+    outcome
+}
+
 #[cfg(target_os = "linux")]
 mod system {
-    use super::{CONTROL_SOCKET, Path, io};
+    use super::{CONTROL_SOCKET, Duration, LOCK, Path, clock, io};
     use std::fs::{self, Permissions};
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
     use std::os::unix::net::{SocketAddr, UnixDatagram, UnixListener, UnixStream};
-    use std::time::Duration;
 
-    use crate::sys::clock;
+    use crate::base::text::truncate;
+    use crate::sys::files::parent_dir;
 
-    const LOCK: &str = "lock";
+    /// How much of a lock's file name goes into its abstract address, which holds 107 bytes.
+    const NAME_BYTES_MAX: usize = 64;
     /// How long to wait for a competing process to finish taking the lock. Locking has two steps:
-    /// binding the abstract socket, and then binding the `lock` socket in the directory.
+    /// binding the abstract socket, and then binding the socket in the directory.
     const BIND_TIMEOUT: Duration = Duration::from_secs(1);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -92,28 +121,30 @@ mod system {
         // match those of `dir`.
         let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
         let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
-        abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)
+        abstract_address(&dir.join(LOCK))
+            .is_ok_and(|current| current.as_abstract_name() == held_name)
     }
 
-    fn abstract_address(dir: &Path) -> io::Result<SocketAddr> {
-        let metadata = fs::metadata(dir)?;
+    fn abstract_address(path: &Path) -> io::Result<SocketAddr> {
+        let metadata = fs::metadata(parent_dir(path))?;
         if !metadata.is_dir() {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        let name = format!("tcpmon-lock-{:x}-{:x}", metadata.dev(), metadata.ino());
+        let file = path.file_name().unwrap_or_default().to_string_lossy();
+        let file = truncate(&file, NAME_BYTES_MAX);
+        let name = format!("tcpmon-{file}-{:x}-{:x}", metadata.dev(), metadata.ino());
         SocketAddr::from_abstract_name(name)
     }
 
-    /// Locks `dir` by binding two Unix sockets: an abstract socket named after the directory, and
-    /// the `lock` socket inside it. Succeeds if at least one of them can be bound. Waits up to
-    /// `BIND_TIMEOUT` if the abstract socket is taken. Fails with `AddrInUse` if another process
-    /// holds the lock.
-    pub fn acquire(dir: &Path) -> io::Result<DirLock> {
-        let address = abstract_address(dir)?;
+    /// Takes a lock by binding two Unix sockets: an abstract one, and one at `path`. Succeeds if at
+    /// least one of them can be bound. Waits up to `BIND_TIMEOUT` if the abstract socket is taken.
+    /// Fails with `AddrInUse` if another process holds the lock.
+    pub fn acquire(path: &Path) -> io::Result<DirLock> {
+        let address = abstract_address(path)?;
         let deadline = clock::mono().after(BIND_TIMEOUT);
         let abstract_socket = loop {
             let bound = UnixListener::bind_addr(&address);
-            if has_listener(dir) {
+            if has_listener(path) {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
             match bound {
@@ -123,7 +154,7 @@ mod system {
                 bound => break bound,
             }
         };
-        match (abstract_socket, bind(&dir.join(LOCK))) {
+        match (abstract_socket, bind(path)) {
             (Err(error), Err(_)) => Err(error),
             (name, socket) => Ok(DirLock { name: name.ok(), socket: socket.ok() }),
         }
@@ -139,11 +170,12 @@ mod system {
         Ok(socket)
     }
 
-    /// Returns whether a process in any network namespace is listening on the directory's lock or
-    /// control socket. Earlier releases bind only the control socket.
-    fn has_listener(dir: &Path) -> bool {
-        let lock = UnixDatagram::unbound().and_then(|socket| socket.connect(dir.join(LOCK)));
-        lock.is_ok() || UnixStream::connect(dir.join(CONTROL_SOCKET)).is_ok()
+    /// Returns whether a process in any network namespace is listening on the lock's socket. In a
+    /// data directory, earlier releases bind only the control socket.
+    fn has_listener(path: &Path) -> bool {
+        let lock = UnixDatagram::unbound().and_then(|socket| socket.connect(path));
+        let control = path.with_file_name(CONTROL_SOCKET);
+        lock.is_ok() || (path.ends_with(LOCK) && UnixStream::connect(control).is_ok())
     }
 
     pub fn is_contended(cause: &io::Error) -> bool {
@@ -173,7 +205,8 @@ mod system {
         #[cfg(unix)]
         {
             use std::os::unix::fs::MetadataExt;
-            let (Ok(current), Ok(held)) = (std::fs::metadata(dir.join("lock")), held.metadata())
+            let (Ok(current), Ok(held)) =
+                (std::fs::metadata(dir.join(super::LOCK)), held.metadata())
             else {
                 return false;
             };
@@ -186,7 +219,7 @@ mod system {
         }
     }
 
-    pub fn acquire(dir: &Path) -> io::Result<DirLock> {
+    pub fn acquire(path: &Path) -> io::Result<DirLock> {
         let mut options = OpenOptions::new();
         options.write(true).create(true).truncate(false);
         #[cfg(windows)]
@@ -194,7 +227,7 @@ mod system {
         // `O_NONBLOCK | O_EXLOCK`, as defined in `<fcntl.h>` on these systems.
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, 0x4 | 0x20);
-        options.open(dir.join("lock"))
+        options.open(path)
     }
 
     /// Returns whether the error means that another process holds the lock. On Windows, 32 is

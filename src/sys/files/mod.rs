@@ -8,10 +8,10 @@ use std::ffi::OsString;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use crate::base::crypto::base64_encode;
-use crate::base::error::{Context, Error, Result};
+use crate::base::error::{Context, Error, Result, tidy_os_message};
 use crate::base::units::format_size;
 use crate::model::key::Identity;
 use crate::model::{Name, Wall};
@@ -22,6 +22,7 @@ use crate::sys::log;
 pub mod ca_store;
 #[cfg(not(test))]
 pub mod disk;
+mod edit;
 mod limits;
 mod lock;
 mod mount_watch;
@@ -42,13 +43,11 @@ pub use crate::compat::in_sys_files::*;
 
 /// Maximum size of an identity file.
 const ID_BYTES_MAX: usize = 128;
-/// How long to wait for another process that is editing the same file before treating its lock file
-/// as stale.
-const EDIT_LOCK_TIMEOUT: Duration = Duration::from_secs(10);
-const EDIT_LOCK_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const HOST_NAME_BYTES_MAX: usize = 4096;
 
 pub use disk::FileMetadata as Stamp;
+pub use edit::replace_if_unchanged;
+pub(crate) use edit::{Account, OthersAccess, compare_and_replace};
 pub(crate) use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
@@ -126,60 +125,7 @@ fn has_execute_bit(_: &fs::Metadata) -> bool {
 /// over `path`; then the directory is fsynced. If `path` is a symlink, its target is replaced. If
 /// writing fails, the old file is untouched and the temporary file is removed.
 pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
-    replace_as(path, bytes, FileMode::Owner)
-}
-
-/// Atomically replaces a user's file with `after`, provided that it still contains `before`.
-///
-/// Returns `false` if the file has changed, so concurrent edits cannot overwrite each other. A
-/// missing file counts as empty. An existing file keeps its permissions.
-pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
-    compare_and_replace(path, before, after, FileMode::Preserve)
-}
-
-/// Like [`replace_if_unchanged`], but for content that includes a secret. On Unix, this also clears
-/// the file's permission bits for "others".
-pub(crate) fn replace_secret_if_unchanged(
-    path: &Path,
-    before: &[u8],
-    after: &[u8],
-) -> Result<bool> {
-    compare_and_replace(path, before, after, FileMode::PreserveUnlessPublic)
-}
-
-/// Returns whether the file's mode lets every user read it. Always `false` on Windows.
-pub(crate) fn is_world_readable(path: &Path) -> bool {
-    match fs::metadata(path) {
-        #[cfg(unix)]
-        Ok(metadata) => std::os::unix::fs::MetadataExt::mode(&metadata) & 0o004 != 0,
-        _ => false,
-    }
-}
-
-/// Atomically replaces a file with `after` if it still contains `before`, and returns whether it
-/// did. A lock file next to it serializes concurrent edits, so this may block.
-fn compare_and_replace(path: &Path, before: &[u8], after: &[u8], mode: FileMode) -> Result<bool> {
-    let real_path = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
-    let name = real_path.file_name().unwrap_or_default().to_string_lossy();
-
-    // Creating this file acquires the lock. A killed process leaves the file behind, so treat it as
-    // stale after a timeout.
-    let lock_path = real_path.with_file_name(format!(".{name}.lock"));
-    let deadline = clock::mono().after(EDIT_LOCK_TIMEOUT);
-    while fs::File::create_new(&lock_path)
-        .is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists)
-    {
-        if clock::mono() > deadline {
-            remove(&lock_path)?;
-        }
-        clock::sleep(EDIT_LOCK_POLL_INTERVAL);
-    }
-
-    let is_unchanged = (!exists(path) && before.is_empty())
-        || read_bounded(path, before.len()).is_ok_and(|current| current == before);
-    let saved = if is_unchanged { replace_as(path, after, mode) } else { Ok(()) };
-    let _ = remove(&lock_path);
-    saved.map(|()| is_unchanged)
+    replace_atomically(path, bytes).context(|| format!("write {}", path.display()))
 }
 
 /// Writes a file without fsync, for data that does not need to survive a power cut.
@@ -189,24 +135,27 @@ pub fn write_unsynced(path: &Path, bytes: &[u8]) -> Result<()> {
         .context(|| format!("write {}", path.display()))
 }
 
-fn replace_as(path: &Path, bytes: &[u8], mode: FileMode) -> Result<()> {
-    replace_atomically(path, bytes, mode).context(|| format!("write {}", path.display()))
+/// Returns the file that a write to `path` replaces: its target if it is a symlink, and otherwise
+/// `path` itself. Fails for a link that leads nowhere or belongs to an untrusted user.
+fn resolve_link(path: &Path) -> io::Result<PathBuf> {
+    let Ok(target) = fs::read_link(path) else { return Ok(path.to_path_buf()) };
+    let resolved = fs::canonicalize(path).map_err(|cause| {
+        let cause = tidy_os_message(&cause.to_string());
+        io::Error::other(format!("it is a symlink to {}: {cause}", target.display()))
+    })?;
+    if !is_trusted(path) {
+        return Err(io::Error::other(
+            "it is a symlink owned by another user; specify the file that it points to",
+        ));
+    }
+    Ok(resolved)
 }
 
-/// Writes `bytes` to a temporary file, renames it over `path` and fsyncs the directory. If `path`
-/// is a symlink, its target is replaced, unless the link belongs to an untrusted user.
-fn replace_atomically(path: &Path, bytes: &[u8], mode: FileMode) -> io::Result<()> {
-    let path = match fs::symlink_metadata(path) {
-        Ok(metadata) if metadata.is_symlink() && !is_trusted(path) => {
-            return Err(io::Error::other(
-                "it is a symlink owned by another user; specify the file that it points to",
-            ));
-        }
-        Ok(metadata) if metadata.is_symlink() => fs::canonicalize(path)?,
-        _ => path.to_path_buf(),
-    };
+/// Writes `bytes` to a temporary file, renames it over `path` and fsyncs the directory.
+fn replace_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let path = resolve_link(path)?;
     let temp = temp_path_for(&path)?;
-    let written = write_new(&temp, &path, bytes, mode).and_then(|()| disk::rename(&temp, &path));
+    let written = write_new(&temp, bytes).and_then(|()| disk::rename(&temp, &path));
     if let Err(cause) = written {
         // Report the original error even if the cleanup fails too.
         let _ = disk::remove(&temp);
@@ -215,9 +164,9 @@ fn replace_atomically(path: &Path, bytes: &[u8], mode: FileMode) -> io::Result<(
     sync_parent(&path)
 }
 
-/// Creates, writes and fsyncs the file `path`, which is going to replace `old`.
-fn write_new(path: &Path, old: &Path, bytes: &[u8], mode: FileMode) -> io::Result<()> {
-    let mut file = disk::create_new(path, old, mode)?;
+/// Creates, writes and fsyncs a file that only its owner can access.
+fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = disk::create_new(path, path, FileMode::Owner)?;
     file.write_all(bytes)?;
     file.sync_all()
 }
@@ -234,6 +183,13 @@ fn temp_path_for(path: &Path) -> io::Result<PathBuf> {
     Ok(path.with_file_name(temp))
 }
 
+/// Returns whether [`temp_path_for`] could have chosen `name` for `path`.
+fn is_temp_name_for(name: &str, path: &Path) -> bool {
+    let prefix = format!(".{}.", path.file_name().unwrap_or_default().to_string_lossy());
+    let random = name.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix(".tmp"));
+    random.is_some_and(|digits| digits.len() == 16 && u64::from_str_radix(digits, 16).is_ok())
+}
+
 /// Removes temporary files left behind by interrupted file replacements, ignoring errors. The
 /// caller must ensure that no other process is writing to `dir`.
 pub fn remove_leftovers(dir: &Path) {
@@ -245,8 +201,11 @@ pub fn remove_leftovers(dir: &Path) {
 }
 
 fn sync_parent(path: &Path) -> io::Result<()> {
-    let parent = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-    disk::sync_dir(parent.unwrap_or(Path::new(".")))
+    disk::sync_dir(parent_dir(path))
+}
+
+fn parent_dir(path: &Path) -> &Path {
+    path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Returns the storage quota for `dir` in bytes: `allowed`, capped at three quarters of the disk's

@@ -282,12 +282,12 @@ mod unix {
     /// Returns whether it is safe to use a file that the user did not name explicitly.
     ///
     /// The file must belong to the current user, root or the user who invoked `sudo`; otherwise it
-    /// may have been planted. A symlink owned by root is judged by its target.
+    /// may have been planted. A symlink owned by root is judged by its target, if it has one.
     pub fn is_trusted(path: &Path) -> bool {
         let metadata = fs::symlink_metadata(path);
         let is_roots_link =
             metadata.as_ref().is_ok_and(|metadata| metadata.is_symlink() && metadata.uid() == 0);
-        let metadata = if is_roots_link { fs::metadata(path) } else { metadata };
+        let metadata = if is_roots_link { fs::metadata(path).or(metadata) } else { metadata };
         let (Ok(owner), Ok(own_uid)) = (metadata.map(|metadata| metadata.uid()), uid()) else {
             return false;
         };

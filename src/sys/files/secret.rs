@@ -6,7 +6,6 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::disk::FileMode;
 use super::{exists, sync_parent, write_new};
 use crate::base::error::{Context, Error, Result};
 use crate::base::units::format_size;
@@ -128,7 +127,7 @@ pub(super) fn open_to_others(_path: &Path, _metadata: &std::fs::Metadata) -> Opt
 /// Durably writes keys to a new file with mode 0600 on Unix. Fails if the file already exists.
 pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
     let text: String = keys.iter().map(Key::line).collect();
-    write_new(path, path, text.as_bytes(), FileMode::Owner)
+    write_new(path, text.as_bytes())
         .and_then(|()| sync_parent(path))
         .context(|| format!("write key file {}", path.display()))
 }

@@ -3,7 +3,6 @@
 
 use std::path::Path;
 
-use super::disk::FileMode;
 use super::secret::read_private;
 use super::{sync_parent, write_new};
 use crate::base::error::{Context, Error, ErrorKind, Result};
@@ -61,7 +60,7 @@ pub(crate) fn read_password(path: &Path) -> Result<Secret> {
 
 /// Durably writes a password to a new file that only its owner can access.
 pub(crate) fn write_password(path: &Path, password: &[u8]) -> Result<()> {
-    write_new(path, path, &[password, b"\n"].concat(), FileMode::Owner)
+    write_new(path, &[password, b"\n"].concat())
         .and_then(|()| sync_parent(path))
         .context(|| format!("write password file {}", path.display()))
 }
