@@ -5,9 +5,12 @@ use std::net::IpAddr;
 
 use super::{Name, Wall};
 use crate::base::json::object_fields;
+use crate::base::units::Cidr;
 
 /// The greatest TTL that a trace tries.
 pub(crate) const HOPS_MAX: u64 = 30;
+/// Maximum number of LANs that an agent records.
+pub(crate) const LANS_MAX: usize = 128;
 const PER_MILLE: u64 = 1000;
 /// Maximum round-trip time in microseconds, which is more than the longest timeout.
 const US_MAX: u64 = 1 << 40;
@@ -89,6 +92,16 @@ pub struct LineAddresses {
 
 object_fields!(LineAddresses: provider, public, lan);
 
+/// Where a host is in its site's network. The default means that nothing is known.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct HostPosition {
+    /// The attached networks that the host reaches without the line. They include the bridges of its
+    /// containers, but no VPN, and not the network on a router's uplink.
+    pub lans: Vec<Cidr>,
+    /// Whether the host is the site's router, so that its first hop is already beyond the site.
+    pub is_router: bool,
+}
+
 /// A router or host that replied during a trace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hop {
@@ -116,6 +129,8 @@ object_fields!(Trace: target, destination, hops <= HOPS_MAX);
 pub enum LineEvidence {
     Quality(LineQuality),
     Addresses(LineAddresses),
+    /// The agent's [`HostPosition::lans`]. Only agents that can read their routes record them.
+    Lans(Vec<Cidr>),
     Trace(Trace),
 }
 

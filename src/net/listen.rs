@@ -53,17 +53,23 @@ pub fn local_addr(listener: &TcpListener) -> Result<SocketAddr> {
 }
 
 /// Returns this host's source address for outgoing traffic, in the address family of `any`.
-///
-/// No packets are sent: connecting a UDP socket only looks up the route.
 pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
     // Use an address that is reserved for documentation (RFC 5737, RFC 3849). It should have no
     // route of its own, so the lookup finds the default route.
-    let remote = if any.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
-    let local = UdpSocket::bind((any, 0)).and_then(|socket| {
-        socket.connect(remote)?;
-        socket.local_addr()
-    });
-    Ok(local.context(|| "find this host's address".to_string())?.ip())
+    let remote = match any {
+        IpAddr::V4(_) => IpAddr::from([192, 0, 2, 1]),
+        IpAddr::V6(_) => IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1]),
+    };
+    source_address(any, remote).context(|| "find this host's address".to_string())
+}
+
+/// Returns the address from which a socket that is bound to `any` reaches `remote`.
+///
+/// No packets are sent: connecting a UDP socket only looks up the route.
+pub(super) fn source_address(any: IpAddr, remote: IpAddr) -> io::Result<IpAddr> {
+    let socket = UdpSocket::bind((any, 0))?;
+    socket.connect((remote, 9))?;
+    Ok(socket.local_addr()?.ip())
 }
 
 /// Returns this host's source addresses on its default routes for IPv4 and IPv6, where it has one.

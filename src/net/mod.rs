@@ -14,6 +14,7 @@ pub mod http;
 pub mod link;
 pub mod listen;
 pub(crate) mod ping;
+pub(crate) mod position;
 pub mod resolve;
 pub mod stream;
 pub mod tls;

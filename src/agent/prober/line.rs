@@ -5,15 +5,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{PoolState, Prober, lock, wall_at};
-use crate::model::line::{LineEvidence, LineQuality, LineSettings, LineStatus, Trace};
+use crate::base::units::Cidr;
+use crate::model::line::{
+    HostPosition, LineEvidence, LineQuality, LineSettings, LineStatus, Trace,
+};
 use crate::model::{Measurement, Mono, Sample, Target};
 use crate::net::listen;
+use crate::net::position::HostNetwork;
 use crate::probe::path::{FirstPacket, LineState, Quality, Subject, TracedPath};
 use crate::sys::files::StateFile;
 use crate::sys::{clock, log};
 
 /// How often to look up this host's own addresses, which DHCP may change.
 const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);
+/// How often unchanged LANs are recorded again. A report looks back one hour before its period.
+const LANS_REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// The file that holds the [`LineState`].
 pub(super) struct LineFile {
@@ -38,12 +44,31 @@ impl LineFile {
 }
 
 impl PoolState {
-    /// Tells the monitor this host's own addresses, unless it was told recently.
+    /// Looks up this host's own addresses and position, unless that was done recently.
     pub(super) fn refresh_own_addresses(&mut self, now: Mono) {
-        if now >= self.own_addresses_due {
-            self.own_addresses_due = now.after(OWN_ADDRESSES_INTERVAL);
-            self.path.set_own_addresses(listen::own_addresses());
+        if now < self.own_addresses_due {
+            return;
         }
+        self.own_addresses_due = now.after(OWN_ADDRESSES_INTERVAL);
+        let addresses = listen::own_addresses();
+        match HostNetwork::read() {
+            // A cut may remove the default route, but the host is still where it was.
+            Some(host) if !host.has_uplink() && !self.position.lans.is_empty() => {}
+            Some(host) => {
+                let position = host.position();
+                if position != self.position {
+                    self.lans_due = Some(now);
+                    self.position = position;
+                }
+            }
+            None if addresses.is_empty() => {}
+            None => {
+                let lans = addresses.iter().copied().map(Cidr::typical_subnet).collect();
+                self.position = HostPosition { lans, is_router: false };
+                self.lans_due = None;
+            }
+        }
+        self.path.set_own_addresses(addresses);
     }
 }
 
@@ -60,6 +85,16 @@ impl Prober {
             addresses: summary.line.addresses,
             threshold: summary.line.threshold,
             cannot_trace: summary.cannot_trace,
+        }
+    }
+
+    /// Records this host's LANs if that is due. An agent that only talks to its own host has no
+    /// addresses, and no line to describe.
+    pub(super) fn record_lans(&self, pool: &mut PoolState, now: Mono) {
+        let has_line = pool.path.summary().line.addresses.lan.is_some();
+        if has_line && pool.lans_due.is_some_and(|due| due <= now) {
+            pool.lans_due = Some(now.after(LANS_REPEAT_INTERVAL));
+            self.recorder.record_line(LineEvidence::Lans(pool.position.lans.clone()));
         }
     }
 

@@ -21,6 +21,7 @@ use super::recorder::Recorder;
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, HostPort};
 use crate::model::budget::{Resource, TASKS_MAX};
+use crate::model::line::HostPosition;
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
 use crate::model::{ByName, Mono, Name, Sample, Target, Wall};
@@ -97,6 +98,9 @@ struct PoolState {
     path_wakes_at: Mono,
     /// When to look up this host's own addresses again.
     own_addresses_due: Mono,
+    position: HostPosition,
+    /// When to record the LANs of `position` again, or `None` if they are only assumed.
+    lans_due: Option<Mono>,
     /// The targets whose latest DNS lookup failed, and which are therefore probed using cached
     /// addresses.
     unconfirmed: ByName<HostPort>,

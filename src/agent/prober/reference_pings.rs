@@ -77,6 +77,7 @@ impl Prober {
         pool.refresh_own_addresses(now);
         pool.path.advance(now);
         let pings = pool.path.take_pings(now);
+        self.record_lans(&mut pool, now);
         self.carry_out_actions(&mut pool, now);
         self.save_pending(pool);
         pings

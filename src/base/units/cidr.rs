@@ -24,6 +24,21 @@ pub struct Cidr {
 text_fields!(Cidr);
 
 impl Cidr {
+    /// Returns the network of the addresses that share the first `len` bits with `ip`.
+    pub(crate) fn new(ip: IpAddr, len: u8) -> Cidr {
+        Cidr { network: masked(ip.to_canonical(), len), len }
+    }
+
+    /// Returns the typical subnet of an address: a /24 for IPv4, and a /64 for IPv6.
+    pub(crate) fn typical_subnet(ip: IpAddr) -> Cidr {
+        Cidr::new(ip, if ip.to_canonical().is_ipv4() { 24 } else { 64 })
+    }
+
+    /// Returns the lowest address of the network.
+    pub(crate) fn address(&self) -> IpAddr {
+        self.network
+    }
+
     pub(crate) fn is_ipv6(&self) -> bool {
         self.network.is_ipv6()
     }
@@ -63,7 +78,7 @@ impl FromStr for Cidr {
         if len > len_max {
             return Err(expected.to_string());
         }
-        Ok(Cidr { network: masked(ip, len), len })
+        Ok(Cidr::new(ip, len))
     }
 }
 

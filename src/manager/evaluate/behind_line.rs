@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::health::State;
 use super::suppression::Suppression;
 use super::timeline::{StateChange, Timeline};
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Cidr};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
@@ -32,17 +32,48 @@ const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) struct NetworkFaults {
     pub cuts: Vec<Cut>,
     pub lan: Vec<Suppression>,
+    /// The agent's current LANs, which will apply to its next cut.
+    pub lans: Option<Lans>,
 }
 
 /// An uninterrupted series of outages of the line, the LAN or the host.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Cut {
     pub span: Span,
-    /// The agent's own address at the time. Older agents don't record it.
-    pub agent: Option<IpAddr>,
+    /// The agent's LANs at the time. Agents before 0.4 record nothing about them.
+    pub lans: Option<Lans>,
     /// Whether the first outage is not the line's. The line may then have failed a little earlier,
     /// before the agent could confirm it.
     pub is_start_hidden: bool,
+}
+
+/// The networks that an agent reaches without its line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Lans {
+    /// The networks that the host's routes show.
+    Attached(Vec<Cidr>),
+    /// Only the agent's IPv4 address is known. Its LAN is taken to be the /24 around it.
+    Around(IpAddr),
+}
+
+impl Lans {
+    /// Returns whether `target` is a private address that is known to be outside these networks.
+    fn exclude(&self, target: IpAddr) -> bool {
+        let target = target.to_canonical();
+        let is_link_local = match target {
+            IpAddr::V4(ip) => ip.is_link_local(),
+            IpAddr::V6(ip) => ip.is_unicast_link_local(),
+        };
+        if is_link_local || AddressScope::classify(target, |_| false) != AddressScope::Private {
+            return false;
+        }
+        match self {
+            Lans::Attached(lans) => !lans.iter().any(|lan| lan.contains(target)),
+            Lans::Around(agent) => {
+                target.is_ipv4() && !Cidr::typical_subnet(*agent).contains(target)
+            }
+        }
+    }
 }
 
 /// What decides whether a target is behind the line.
@@ -56,13 +87,13 @@ pub(super) struct Candidate<'a> {
 
 impl Candidate<'_> {
     /// Returns whether the line may cause the target to fail at the time `at`, as seen by an agent
-    /// with the address `agent`.
-    pub fn needs_line(&self, agent: Option<IpAddr>, at: Wall) -> bool {
+    /// in `lans`.
+    pub fn needs_line(&self, lans: Option<&Lans>, at: Wall) -> bool {
         if let Some(needs_line) = self.rules.at(at).needs_line {
             return needs_line;
         }
         let target = self.literal.at(at).or(self.resolved);
-        target.zip(agent).is_some_and(|(target, agent)| is_in_other_subnet(target, agent))
+        target.zip(lans).is_some_and(|(target, lans)| lans.exclude(target))
     }
 
     /// Returns the index of the cut with which an outage began, if any. The outage started at
@@ -86,18 +117,8 @@ impl Candidate<'_> {
             let is_prompt = up_until <= cut.span.from.after(stops_within);
             from.after(tolerance) >= cut.span.from
                 && (is_prompt || needs_line == Some(true))
-                && self.needs_line(cut.agent, from)
+                && self.needs_line(cut.lans.as_ref(), from)
         })
-    }
-}
-
-fn is_in_other_subnet(target: IpAddr, agent: IpAddr) -> bool {
-    let is_private = AddressScope::classify(target, |_| false) == AddressScope::Private;
-    match (target.to_canonical(), agent.to_canonical()) {
-        (IpAddr::V4(target), IpAddr::V4(agent)) => {
-            is_private && !target.is_link_local() && target.octets()[..3] != agent.octets()[..3]
-        }
-        _ => false,
     }
 }
 
@@ -196,7 +217,7 @@ mod tests {
         let target = Candidate { rules: &rules, literal: &literal, resolved: None };
         let cut = |&(from, until): &(u64, u64)| Cut {
             span: Span { from: at(from), until: at(until) },
-            agent: "192.168.1.5".parse().ok(),
+            lans: "192.168.1.5".parse().ok().map(Lans::Around),
             is_start_hidden: false,
         };
         let excused =
@@ -220,6 +241,24 @@ mod tests {
         ] {
             let found = verdict((address, needs_line), (105, 210), &[(100, 200)]);
             assert_eq!(found.is_some(), is_excused, "{address} {needs_line:?}");
+        }
+    }
+
+    #[test]
+    fn attached_networks_of_any_size_are_not_behind_the_line() {
+        let networks = ["10.0.0.0/16", "192.168.1.0/25", "fd00:1::/64"];
+        let attached = Lans::Attached(networks.iter().flat_map(|net| net.parse()).collect());
+        let around = Lans::Around([192, 168, 1, 5].into());
+        for (target, by_routes, by_address) in [
+            ("10.0.9.9", false, true),
+            ("192.168.1.200", true, false),
+            (VPN, true, true),
+            ("fd00:1::9", false, false),
+            ("fd00:2::9", true, false),
+            ("fe80::9", false, false),
+        ] {
+            let found = [&attached, &around].map(|lans| lans.exclude(target.parse().unwrap()));
+            assert_eq!(found, [by_routes, by_address], "{target}");
         }
     }
 
@@ -272,7 +311,7 @@ mod tests {
                 let until = from + 10 * run.len() as u64;
                 cuts.extend((run[0] != b'.').then_some(Cut {
                     span: Span { from: at(from), until: at(until) },
-                    agent: "192.168.1.5".parse().ok(),
+                    lans: "192.168.1.5".parse().ok().map(Lans::Around),
                     is_start_hidden: run[0] == b'N',
                 }));
                 from = until;

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::behind_line::{Candidate, NetworkFaults, excuse};
+use super::behind_line::{Candidate, Lans, NetworkFaults, excuse};
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::quorum::target_state;
@@ -117,7 +117,8 @@ impl FleetTimelines {
         agent: Option<IpAddr>,
         at: Wall,
     ) -> bool {
-        self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(agent, at)
+        let lans = self.faults[layout.agents[row]].lans.clone().or(agent.map(Lans::Around));
+        self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(lans.as_ref(), at)
     }
 
     fn candidate<'l>(&self, target: &'l TargetLayout, row: RowNo) -> Candidate<'l> {

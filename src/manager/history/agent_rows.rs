@@ -149,7 +149,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
     fn apply_line_evidence(&mut self, scope: &Scope, evidence: &LineEvidence, at: Wall, now: Wall) {
         match evidence {
             LineEvidence::Quality(quality) => self.line.add(quality, at, scope.window, now),
-            LineEvidence::Addresses(_) => self.has_new_faults = true,
+            LineEvidence::Addresses(_) | LineEvidence::Lans(_) => self.has_new_faults = true,
             LineEvidence::Trace(trace) => {
                 let target = trace.target.as_ref().and_then(|name| self.matcher.target(name, at));
                 if let Some(row) = target.and_then(|target| self.rows.get_mut(&target.label)) {

@@ -11,11 +11,12 @@ use crate::manager::pins;
 use crate::model::budget::Cost;
 use crate::model::config::{Fleet, FleetTarget, Location, Outcome, Placements, Sighting};
 use crate::model::{Name, Target};
+use crate::net::position::HostNetwork;
 use crate::probe::allowance::Allowance;
 use crate::probe::heartbeat::Inbox;
 use crate::probe::{self, ProbeRequest};
 use crate::sys::threads::{self, STACK_BYTES};
-use crate::sys::{clock, environment, files};
+use crate::sys::{clock, environment};
 
 /// Number of housekeeping rounds between the manager's tries of the addresses that another place
 /// holds.
@@ -86,7 +87,7 @@ impl Core {
         }
 
         let answered_here = std::mem::take(&mut places.answered_here);
-        let lans = files::own_lans();
+        let lans = HostNetwork::read().and_then(|host| host.home_networks());
         let board = self.board();
         let learned = places.placements.learn(&fleet, &|target, agent| {
             let seen = board.sighting(target, agent, lans.as_deref());
@@ -129,7 +130,7 @@ impl Core {
         }
         let fleet = self.fleet();
         let mut places = lock(&self.places);
-        let lans = files::own_lans();
+        let lans = HostNetwork::read().and_then(|host| host.home_networks());
         let board = self.board();
         let mut held = places.placements.held_elsewhere(&fleet, &|target, agent| {
             board.sighting(target, agent, lans.as_deref())

@@ -21,7 +21,7 @@ use crate::base::json::{self, Member, Value, at_most, read_member};
 use crate::base::keyword::words;
 use crate::base::units::HostPort;
 use crate::model::heartbeat::JobRun;
-use crate::model::line::{LineEvidence, LineQuality, Trace};
+use crate::model::line::{LANS_MAX, LineEvidence, LineQuality, Trace};
 use crate::model::{
     Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, PathState, Phases, Sample,
     TEXT_LEN_MAX, Tls, Wall, millis,
@@ -267,6 +267,7 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
             match evidence {
                 LineEvidence::Quality(quality) => o.field("quality", quality),
                 LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
+                LineEvidence::Lans(lans) => o.field("lans", lans),
                 LineEvidence::Trace(trace) => o.field("trace", trace),
             }
         }
@@ -465,6 +466,9 @@ fn parse_line_evidence(value: &Value<'_>) -> Result<Option<LineEvidence>, String
     }
     if let Some(addresses) = value.field("addresses")? {
         return Ok(Some(LineEvidence::Addresses(addresses)));
+    }
+    if let Some(lans) = value.field("lans")? {
+        return Ok(Some(LineEvidence::Lans(at_most("lans", lans, LANS_MAX as u64)?)));
     }
     Ok(value.field::<Option<Trace>>("trace")?.map(LineEvidence::Trace))
 }

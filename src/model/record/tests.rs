@@ -88,6 +88,12 @@ fn every_body() -> Vec<Body> {
             text: "a login".into(),
         },
         Body::Path { boot: "b-1".into(), up_ms: 7, path: PathState::default() },
+        Body::Line {
+            boot: "b-1".into(),
+            up_ms: 7,
+            path: PathState::default(),
+            evidence: LineEvidence::Lans(vec!["10.0.0.0/22".parse().unwrap()]),
+        },
         Body::Path {
             boot: "b-1".into(),
             up_ms: 7,

@@ -51,7 +51,6 @@ pub(crate) use edit::{Account, OthersAccess, compare_and_replace};
 pub(crate) use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
-pub(crate) use procfs::own_lans;
 pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
 pub(crate) use secret::read_private;

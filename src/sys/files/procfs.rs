@@ -1,10 +1,9 @@
-//! Process metrics, uptime and routes, read from `/proc` (see proc(5)). Only available on Linux.
+//! Process metrics and uptime, read from `/proc` (see proc(5)). Only available on Linux.
 
-use std::net::Ipv4Addr;
 use std::path::Path;
 
 use super::{list_dir, read_bounded};
-use crate::base::units::{Cidr, parse_seconds};
+use crate::base::units::parse_seconds;
 use crate::model::metrics::Exposition;
 use crate::model::{Wall, millis};
 
@@ -72,40 +71,6 @@ pub fn boot_id() -> String {
     first_word("/proc/sys/kernel/random/boot_id").unwrap_or_default()
 }
 
-/// Returns this host's IPv4 LANs, or `None` if they can't be determined.
-pub(crate) fn own_lans() -> Option<Vec<Cidr>> {
-    let table = read_bounded(Path::new("/proc/net/route"), FILE_BYTES_MAX).ok()?;
-    parse_lans(&String::from_utf8_lossy(&table))
-}
-
-/// Returns the directly connected networks of the interfaces that lead to a default gateway, which
-/// excludes VPNs and container bridges. Returns `None` if there is no default gateway.
-fn parse_lans(table: &str) -> Option<Vec<Cidr>> {
-    const ZERO: &str = "00000000";
-
-    let mut uplinks = Vec::new();
-    let mut connected = Vec::new();
-    for line in table.lines() {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        match fields[..] {
-            [_, _, ZERO, _, _, _, _, ZERO, ..] => {}
-            [interface, _, _, _, _, _, _, ZERO, ..] => uplinks.push(interface),
-            [interface, network, ZERO, _, _, _, _, mask, ..] => {
-                connected.extend(parse_network(network, mask).map(|lan| (interface, lan)));
-            }
-            _ => {}
-        }
-    }
-    connected.retain(|(interface, _)| uplinks.contains(interface));
-    (!uplinks.is_empty()).then(|| connected.into_iter().map(|(_, lan)| lan).collect())
-}
-
-/// Parses an address and a mask, which the kernel prints as hex numbers in the host's byte order.
-fn parse_network(network: &str, mask: &str) -> Option<Cidr> {
-    let network = Ipv4Addr::from(u32::from_str_radix(network, 16).ok()?.to_ne_bytes());
-    format!("{network}/{}", u32::from_str_radix(mask, 16).ok()?.count_ones()).parse().ok()
-}
-
 fn first_word(path: &str) -> Option<String> {
     let text = String::from_utf8(read_bounded(Path::new(path), FILE_BYTES_MAX).ok()?).ok()?;
     text.split_whitespace().next().map(str::to_string)
@@ -134,20 +99,6 @@ pub(super) fn whole_number(text: &str, key: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_lan_is_connected_to_the_interface_of_a_default_gateway() {
-        let route = |interface: &str, fields: [[u8; 4]; 3]| {
-            let [network, gateway, mask] = fields.map(u32::from_ne_bytes);
-            format!("{interface}\t{network:08X}\t{gateway:08X}\t1\t0\t0\t0\t{mask:08X}\t0\n")
-        };
-        let mut table = route("eth0", [[192, 168, 1, 0], [0; 4], [255, 255, 255, 0]]);
-        table += &route("wg0", [[10, 8, 0, 0], [0; 4], [255, 255, 255, 0]]);
-        table += &route("eth0", [[10, 9, 0, 0], [192, 168, 1, 2], [255, 255, 0, 0]]);
-        assert_eq!(parse_lans(&table), None);
-        table += &route("eth0", [[0; 4], [192, 168, 1, 1], [0; 4]]);
-        assert_eq!(parse_lans(&table), Some(vec!["192.168.1.0/24".parse().unwrap()]));
-    }
 
     #[test]
     fn the_kernels_process_files_are_parsed() {

@@ -12,6 +12,7 @@ use super::ONGOING;
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::units::Cidr;
+use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
 use crate::model::maintenance::Span;
@@ -311,6 +312,8 @@ pub(crate) struct LineRecords {
     pub(super) losses: Vec<PeriodLoss>,
     /// The site's addresses after each change, oldest first.
     pub addresses: Vec<(Wall, LineAddresses)>,
+    /// The agent's LANs after each change, oldest first.
+    lans: Vec<(Wall, Vec<Cidr>)>,
     /// The traces that were made because the line failed or degraded.
     pub(super) traces: Vec<DatedTrace>,
     /// The latest quality records, oldest first.
@@ -328,6 +331,11 @@ impl LineRecords {
             LineEvidence::Addresses(addresses) => {
                 if self.addresses.last().is_none_or(|(_, last)| last != addresses) {
                     self.addresses.push((at, *addresses));
+                }
+            }
+            LineEvidence::Lans(lans) => {
+                if self.lans.last().is_none_or(|(_, last)| last != lans) {
+                    self.lans.push((at, lans.clone()));
                 }
             }
             LineEvidence::Trace(trace) if trace.target.is_none() => {
@@ -465,10 +473,19 @@ impl LineRecords {
         }
     }
 
+    /// Returns what was known about the agent's LANs at the time `at`.
+    pub fn lans(&self, at: Wall) -> Option<Lans> {
+        match self.lans.iter().rfind(|(from, _)| *from <= at) {
+            Some((_, lans)) => Some(Lans::Attached(lans.clone())),
+            None => self.last_addresses(at).lan.map(Lans::Around),
+        }
+    }
+
     pub(super) fn times_mut(&mut self) -> Vec<&mut Wall> {
         let mut times: Vec<&mut Wall> =
             self.degraded.iter_mut().flat_map(Span::times_mut).collect();
         times.extend(self.addresses.iter_mut().map(|(at, _)| at));
+        times.extend(self.lans.iter_mut().map(|(at, _)| at));
         times.extend(self.traces.iter_mut().map(|trace| &mut trace.at));
         times.extend(self.recent.iter_mut().map(|(at, _)| at));
         times.extend(self.losses.iter_mut().flat_map(|loss| [&mut loss.from, &mut loss.until]));
@@ -480,6 +497,7 @@ impl LineRecords {
         keep_latest(&mut self.degraded, limit);
         keep_latest(&mut self.losses, limit);
         keep_latest(&mut self.addresses, limit);
+        keep_latest(&mut self.lans, limit);
         keep_latest(&mut self.traces, limit);
     }
 }

@@ -460,14 +460,14 @@ pub(crate) fn network_faults(histories: &[&SiteRecords], now: Wall) -> NetworkFa
     let line = periods(SiteCause::Line);
     let lan = periods(SiteCause::Lan);
     let host = periods(SiteCause::Host);
-    let mut faults = NetworkFaults::default();
+    let lans_at = |at| histories.iter().find_map(|records| records.line.lans(at));
+    let mut faults = NetworkFaults { lans: lans_at(ONGOING), ..NetworkFaults::default() };
     for span in Spans::new(outages.iter().map(SiteOutage::span).collect()).iter() {
         let includes = |periods: &Spans| periods.within(span).next().is_some();
-        let agent =
-            histories.iter().find_map(|records| records.line.last_addresses(span.until).lan);
+        let lans = lans_at(span.until);
         // The records of older agents, which have no address, keep their verdicts.
-        if includes(&line) || (agent.is_some() && (includes(&lan) || includes(&host))) {
-            faults.cuts.push(Cut { span, agent, is_start_hidden: !line.contains(span.from) });
+        if includes(&line) || (lans.is_some() && (includes(&lan) || includes(&host))) {
+            faults.cuts.push(Cut { span, lans, is_start_hidden: !line.contains(span.from) });
         }
     }
     for span in lan.iter() {
