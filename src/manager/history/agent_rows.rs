@@ -214,6 +214,7 @@ fn row_updater<'w, C: ResultAccumulator>(
             }
         };
         let record = without_excuse(record, sample, &row.timeline.rules, at);
+        row.end_outage_at_relocation(catalogue_target, at);
         row.timeline.apply_record(at, record);
         row.track_claims(at, record, is_migrated);
         keep_latest(&mut row.claimed, scope.changes_max);
@@ -316,6 +317,15 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
             None => self.claimed.push(Span { from, until }),
         }
         self.timeline.changed = true;
+    }
+
+    /// Ends an outage if the target has moved to another group and a new address between the last
+    /// probe and `at`, because the outage was that of another customer's device.
+    fn end_outage_at_relocation(&mut self, target: &CatalogueTarget, at: Wall) {
+        let Some((State::Down, _)) = self.timeline.decided() else { return };
+        if let Some(moved) = target.relocated_by(at).filter(|at| self.timeline.last < Some(*at)) {
+            self.timeline.record_unknown(moved);
+        }
     }
 
     /// Records `failure` as a cause of the current outage, unless the outage already has a cause of

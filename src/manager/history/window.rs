@@ -669,7 +669,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
         let selected = self.selected_spans(target, selection);
-        let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| selected.contains(*at));
+        // An outage that the target has brought along from another group keeps its cause.
+        let endpoint_at = |at| self.scope.catalogue.get(target).map(|known| known.endpoint_at(at));
+        let causes = rows.flat_map(|row| &row.causes);
+        let causes = causes
+            .filter(|(at, _)| selected.contains(*at) || endpoint_at(*at) == endpoint_at(from));
         // Ignore failures recorded after this outage ended. Otherwise, an outage that began before
         // the window could be given the next outage's cause, which may be closer in time than its
         // own.

@@ -36,7 +36,7 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
-    /// The targets that the viewer may see, and the periods of their history that are visible.
+    /// The targets that the public or the group may see, and the visible periods of their history.
     pub part: Selection,
 
     /// All targets, sorted by name.
@@ -115,8 +115,8 @@ impl DisplayNames {
         public_targets.sort_by_key(|position| &public_names[&targets[position.index].name]);
 
         DisplayNames {
+            part: Selection::except(&fleet.page.hide),
             fleet,
-            part: Selection::default(),
             all_targets,
             public_targets,
             public_names,
@@ -136,12 +136,18 @@ impl DisplayNames {
     pub(super) fn has_shown(&self, target: &CatalogueTarget, name: &Name) -> bool {
         let is_pseudonymous =
             !self.part.has_only_groups() && is_derived_from_address(name, target.endpoints());
-        let is_visible = |group| {
-            self.part.has_part(target, group) && !any_matches(&self.fleet.page.hide, (name, group))
-        };
+        let is_visible = |group| self.part.matches((name, group));
         !is_pseudonymous
             && !self.fleet.catalogue.has_forgotten(name, Wall::LAST)
             && target.groups_as(name, None).into_iter().any(is_visible)
+    }
+
+    /// Returns `at`, or the time at which `target` became visible if it wasn't at that time.
+    pub(super) fn visible_from(&self, target: &Name, at: Wall) -> Wall {
+        let known = self.fleet.catalogue.listed(target);
+        let hidden = known.filter(|known| !self.part.has_part(known, known.group_at(at)));
+        let visible = hidden.and_then(|known| self.part.spans_of(known).iter().last());
+        visible.map_or(at, |span| span.from.max(at))
     }
 
     /// Returns the change that `event` reports, under the target's public name. Returns `None` if

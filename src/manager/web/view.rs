@@ -58,6 +58,8 @@ pub struct View {
     /// What only the operator may see, or `None` for any other audience.
     pub operator: Option<OperatorView>,
     names: Arc<DisplayNames>,
+    /// The visible periods of the targets' histories.
+    part: Selection,
     core: Arc<Core>,
     trends: Arc<Trends>,
     reading: Arc<Mutex<()>>,
@@ -139,8 +141,12 @@ impl View {
         let mut targets = Vec::new();
         for (&position, state) in positions.iter().zip(states) {
             // A target briefly has no state while a new fleet is applied.
-            let Some(overall) = state else { continue };
-            let overall = if is_operator { overall } else { without_locations(overall) };
+            let Some(mut overall) = state else { continue };
+            if !is_operator {
+                let name = &names.fleet.targets[position.index].name;
+                let since = overall.since.map(|since| names.visible_from(name, since));
+                overall = OverallStatus { since, ..without_locations(overall) };
+            }
             targets.push(ListedTarget { position, overall });
         }
         let mut changes = Vec::new();
@@ -162,6 +168,7 @@ impl View {
             agents: if is_operator { agents } else { Vec::new() },
             changes,
             operator,
+            part: if is_operator { Selection::default() } else { names.part.clone() },
             names,
             core: Arc::clone(core),
             trends: Arc::clone(&web.trends),
@@ -288,6 +295,9 @@ impl View {
             let mut rows = board.rows_of(&self.config(target).name, target.overall, self.now);
             if self.operator.is_none() {
                 let name = self.display_name(target);
+                for row in &mut rows {
+                    row.since = row.since.map(|since| self.names.visible_from(&row.target, since));
+                }
                 rows = rows.into_iter().map(|row| anonymous_row(row, name)).collect();
             }
             rows_by_target.push(rows);
@@ -308,25 +318,25 @@ impl View {
 
     /// Returns when the visible part of a target's history begins.
     pub fn history_start(&self, target: &Name) -> Option<Wall> {
-        self.trends.lock_data().past.since(self.fleet_name(target), &self.names.part)
+        self.trends.lock_data().past.since(self.fleet_name(target), &self.part)
     }
 
     /// Returns a target's uptime as seen by `agent`, or by all agents if that is `None`.
     pub fn uptime(&self, target: &Name, agent: Option<&Name>, days: u32) -> Uptime {
         let target = self.fleet_name(target);
-        self.trends.lock_data().past.uptime_of(target, agent, days, self.now, &self.names.part)
+        self.trends.lock_data().past.uptime_of(target, agent, days, self.now, &self.part)
     }
 
     pub fn bars(&self, target: &Name, agent: Option<&Name>, scale: Scale) -> Vec<Bar> {
         let target = self.fleet_name(target);
         let past = &self.trends.lock_data().past;
         if let Scale::Series(series) = scale {
-            return past.bars(target, agent, series, self.now, &self.names.part);
+            return past.bars(target, agent, series, self.now, &self.part);
         }
 
         let (bar_ms, count) = scale.size();
         let begins = scale.begins(self.now);
-        let changes = past.changes(target, agent, begins, &self.names.part);
+        let changes = past.changes(target, agent, begins, &self.part);
         let mut bars = vec![Bar::default(); count];
         if let Some(scoped) = past.scope.targets.get(target) {
             for (index, bar) in (0..).zip(&mut bars) {
@@ -347,9 +357,9 @@ impl View {
         let config = self.config(self.find_by_display_name(status.name.as_str())?);
         let timing = self.names.fleet.in_force(config).kind.timing()?;
         let past = &self.trends.lock_data().past;
-        let mut check_ins = past.check_ins(&config.name, &self.names.part);
+        let mut check_ins = past.check_ins(&config.name, &self.part);
         let window = Span { from: past.scope.window.from.min(self.now), until: self.now };
-        let mut uptime = past.uptime(&config.name, None, window, &self.names.part);
+        let mut uptime = past.uptime(&config.name, None, window, &self.part);
 
         // The live state is ahead of the stored history.
         if let Some(live) = status.rows.first()?.last_run {
@@ -374,7 +384,7 @@ impl View {
 
     pub fn probes(&self, target: &Name, unit: Series) -> Vec<Probes> {
         let target = self.fleet_name(target);
-        self.trends.lock_data().past.probes(target, None, unit, self.now, &self.names.part)
+        self.trends.lock_data().past.probes(target, None, unit, self.now, &self.part)
     }
 
     /// Returns one series for each of a target's first `rows_max` rows. It has the median latency
@@ -393,7 +403,7 @@ impl View {
         let trend_data = self.trends.lock_data();
         let mut lines = Vec::new();
         for row in rows.iter().take(rows_max) {
-            let counts = trend_data.past.counts(name, &row.agent, &self.names.part);
+            let counts = trend_data.past.counts(name, &row.agent, &self.part);
             let mut all_series = counts.map(|counts| counts.latencies(range, self.now));
             let mut merged = all_series.next().unwrap_or_default();
             for series in all_series {
@@ -417,7 +427,7 @@ impl View {
         if !trend_data.is_complete {
             return Err(history_unread());
         }
-        let mut outages = trend_data.past.outages(window, &self.names.part, |name| {
+        let mut outages = trend_data.past.outages(window, &self.part, |name| {
             if selected.is_some_and(|selected| selected != name) {
                 return false;
             }

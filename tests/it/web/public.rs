@@ -86,6 +86,29 @@ fn other_sites_can_embed_badges_that_everyone_sees() {
     get_with(http, "/badge/t0.svg", &embeds).status(404);
 }
 
+#[test]
+fn a_target_that_leaves_a_hidden_group_leaves_its_outages_there() {
+    let (site, _agent) = site(r#","groups":[{"name":"shop"}],"page":{"hide":["group:shop"]}"#);
+    let (_manager, http) = serve_with_token(&site, &["--http-public"]);
+    let set = |words: &[&str]| {
+        run(&mut site.reading_command(&[&["set"], words].concat())).code(0);
+    };
+    let operator_sees = |text: &str| {
+        until(text, || get_with(http, "/feed.atom", &[BEARER]).body.contains(text).then_some(()));
+    };
+    set(&["t0", &format!("address={}:9", own_loopback())]);
+    operator_sees("t0 is down");
+    set(&["t0", &format!("address={}", site.ports[0])]);
+    operator_sees("t0 was down");
+
+    set(&["t0", "group=open"]);
+    until("t0 is public", || (get(http, "/target/t0").body.contains("t0 is up")).then_some(()));
+    until("the feed", || get(http, "/feed.atom").body.contains("t1 is down").then_some(()));
+    get(http, "/feed.atom").lacks("t0 was down");
+    get(http, "/").lacks("was down");
+    operator_sees("t0 was down");
+}
+
 /// Two targets without names of their own, of which one is hidden, and one with a name.
 fn unnamed_site() -> (Site, Running, [String; 2]) {
     let site = Site::new(2);

@@ -362,7 +362,7 @@ fn resumed_at(target: &FleetTarget, catalogue: &Catalogue, now: Wall) -> Wall {
     }
     let Some(known) = catalogue.listed(&target.name) else { return Wall(0) };
     let pause_end = Vec::from(known.paused()).pop().map(|pause| pause.until);
-    pause_end.max(known.relocated_at()).map_or(Wall(0), |at| at.min(now))
+    pause_end.max(known.relocated_by(Wall::LAST)).map_or(Wall(0), |at| at.min(now))
 }
 
 /// Adds a row to `dirty` if new input may have changed its timeline.

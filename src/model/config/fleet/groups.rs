@@ -81,6 +81,8 @@ enum Membership {
     Any,
     /// Only the time in this group, or in no group.
     Only(Option<Name>),
+    /// Only the time in which none of these patterns matched the target.
+    Except(Vec<Pattern>),
 }
 
 impl Selection {
@@ -96,6 +98,12 @@ impl Selection {
             patterns: vec![pattern],
             membership: Membership::Any,
         }
+    }
+
+    /// Creates a selection of the whole fleet, without the time that targets spent in the groups
+    /// among `hidden`.
+    pub(crate) fn except(hidden: &[Pattern]) -> Selection {
+        Selection { membership: Membership::Except(hidden.to_vec()), ..Selection::default() }
     }
 
     /// Limits queries about the past to the time that each target spent in `group`, or in no group
@@ -117,10 +125,12 @@ impl Selection {
 
     /// Returns whether a target with this name and group is selected.
     pub(crate) fn matches(&self, target: TargetAndGroup<'_>) -> bool {
-        if matches!(&self.membership, Membership::Only(group) if group.as_ref() != target.1) {
-            return false;
-        }
-        self.patterns.is_empty() || any_matches(&self.patterns, target)
+        let is_member = match &self.membership {
+            Membership::Any => true,
+            Membership::Only(group) => group.as_ref() == target.1,
+            Membership::Except(hidden) => !any_matches(hidden, target),
+        };
+        is_member && (self.patterns.is_empty() || any_matches(&self.patterns, target))
     }
 
     /// Returns whether this selection includes the part of `target`'s history during which it

@@ -180,10 +180,12 @@ impl CatalogueTarget {
             && versions.all(|version| version.group.as_ref() != Some(group))
     }
 
-    /// Returns when the target last moved to another group and a new address in one edit.
-    pub(crate) fn relocated_at(&self) -> Option<Wall> {
+    /// Returns when the target last moved to another group and a new address in one edit, ignoring
+    /// edits after `until`.
+    pub(crate) fn relocated_by(&self, until: Wall) -> Option<Wall> {
         let relocation = self.versions.windows(2).rfind(|pair| {
-            pair[0].group != pair[1].group
+            pair[1].span.from <= until
+                && pair[0].group != pair[1].group
                 && self.is_foreign_address(&pair[0].state.address, pair[1].span.from)
         });
         relocation.map(|pair| pair[1].span.from)
