@@ -59,6 +59,8 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
 /// The first byte of the input of [`REPLACE`] if the file is to keep its mode.
 const SAME_ACCESS: u8 = u8::MAX;
 
+/// Maximum number of entries that a warning lists by name.
+const LISTED_ENTRIES_MAX: usize = 8;
 /// The path suffix of the directory that holds the installed service's fleet file.
 const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
@@ -324,14 +326,19 @@ impl OutsideReader {
 }
 
 /// Prints a warning if all users can read a file with `secrets`, and returns whether it did.
-fn warn_if_exposed(path: &Path, secrets: &WrittenSecrets, reader: Option<OutsideReader>) -> bool {
+fn warn_if_exposed(
+    path: &Path,
+    secrets: &WrittenSecrets<'_>,
+    reader: Option<OutsideReader>,
+) -> bool {
     if secrets.is_empty() || !OthersAccess::of(path).can_read() {
         return false;
     }
     let shown = path.display();
     let remedy = reader.map_or_else(|| format!("chmod o= {shown}"), |reader| reader.remedy(path));
+    let entries = text::format_list(&secrets.entries(), LISTED_ENTRIES_MAX);
     print_notice(&format!(
-        "warning: {shown} is readable by all users, and contains a secret: {remedy}"
+        "warning: {shown} is readable by all users, and may contain a secret in {entries}: {remedy}"
     ));
     true
 }

@@ -109,6 +109,14 @@ check "all data is the service's" is_services "$dir/data"
 stop
 check "without the manager, root's menu starts none" says "no manager is running" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
 check "without the manager, root adds a target" manager add more=127.0.0.1:23
+chown root:root "$dir/etc/fleet.json"
+chmod 644 "$dir/etc/fleet.json"
+check "a secret that would lock the manager out is refused" says "chgrp $service" sh -c "! '$release/tcpmon-manager' set alert:chat webhook=http://127.0.0.1:9/topic --data '$dir/data' 2>&1"
+check "a possible secret draws a warning" says "readable by all users" sh -c "'$release/tcpmon-manager' add 'list=http://127.0.0.1:9/?page=2' --data '$dir/data' 2>&1"
+check "the fleet file stays readable" [ "$(stat -c %a "$dir/etc/fleet.json")" = 644 ]
+chgrp $service "$dir/etc/fleet.json"
+check "the manager's group lets it become private" manager remove more
+check "the fleet file is private" [ "$(stat -c %a "$dir/etc/fleet.json")" = 640 ]
 check "without the manager, root reads reports" manager report
 echo '{"alerts":[{"name":"ops","run":["true"]}]}' >"$dir/trial.json"
 chmod 600 "$dir/trial.json"

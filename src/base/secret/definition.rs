@@ -8,16 +8,24 @@
 //! | a header with a name such as `Authorization` or `X-Api-Key` | credential | the value and its words |
 //! | any other header, except those in [`is_plain_header`] | secret | the value and its words |
 //! | a request body | secret | its values, but not its keys |
-//! | a query string | possible | its values, but not its keys |
-//! | a hand-written `send` step | possible | everything but the commands |
+//! | a query parameter with a name such as `token` | secret | its value |
+//! | any other query parameter | possible | its value |
+//! | a hand-written `send` step with more than commands | possible | everything but the commands |
 
-use super::Credentials;
+use super::template::Part;
+use super::{Credentials, FreeText};
 use crate::base::crypto::{base64_decode, base64_string};
 use crate::base::json::{self, Kind, Value};
 use crate::base::text::redact::{Redactor, is_secret_name};
 
 /// The headers whose literal values can't be secret, besides those that start with `Accept`.
 const PLAIN_HEADERS: [&str; 4] = ["user-agent", "content-type", "host", "cache-control"];
+/// The short names of secret query parameters, which would match too much as parts of a name.
+const SECRET_PARAMETERS: [&str; 6] = ["jwt", "pass", "pw", "pwd", "sig", "signature"];
+/// Common words in the names of parameters that only happen to contain `auth` or `key`.
+const PLAIN_PARAMETERS: [&str; 4] = ["author", "authors", "keyword", "keywords"];
+/// The words that introduce the token in an `Authorization` header.
+const AUTH_SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 /// Maximum length of an upper-case word that is taken for a protocol's command, such as `STARTTLS`.
 const COMMAND_BYTES_MAX: usize = 8;
 
@@ -26,10 +34,12 @@ const COMMAND_BYTES_MAX: usize = 8;
 pub(crate) enum Secrecy {
     #[default]
     None,
-    /// It is redacted, but restricts nothing, because it is harmless in most checks.
+    /// It is hidden on display and from the host's other users. It is harmless in most checks, so
+    /// agents get it, with a warning if they are in a group.
     Possible,
+    /// It is also kept from the agents in groups, unless they are named.
     Secret,
-    /// A secret that is known to be a password or token.
+    /// A secret that is known to be a password or token, which the service's public file refuses.
     Credential,
 }
 
@@ -62,8 +72,12 @@ impl RequestPart<'_> {
             RequestPart::Header { .. } | RequestPart::Variable(_) | RequestPart::Body(_) => {
                 Secrecy::Secret
             }
-            RequestPart::Path(path) if !path.contains('?') => Secrecy::None,
-            RequestPart::Path(_) | RequestPart::Send(_) => Secrecy::Possible,
+            RequestPart::Path(path) => {
+                let (_, query) = path.split_once('?').unwrap_or_default();
+                query.split('&').map(parameter_secrecy).max().unwrap_or_default()
+            }
+            RequestPart::Send(bytes) if hide_sent(bytes) == bytes => Secrecy::None,
+            RequestPart::Send(_) => Secrecy::Possible,
         }
     }
 
@@ -110,6 +124,48 @@ pub(crate) fn redactor_for<'a>(parts: impl IntoIterator<Item = RequestPart<'a>>)
 pub(crate) fn is_plain_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name == "accept" || name.starts_with("accept-") || PLAIN_HEADERS.contains(&name.as_str())
+}
+
+/// Returns the secrecy of a query's `name=value`, not counting the values of its variables.
+pub(super) fn parameter_secrecy(parameter: &str) -> Secrecy {
+    if parameter.is_empty() || FreeText(parameter).has_variables() {
+        return literal_secrecy(&FreeText(parameter).parts());
+    }
+    let (name, value) = parameter.split_once('=').unwrap_or_default();
+    let name = name.to_ascii_lowercase();
+    let is_secret = name.split(|c: char| !c.is_ascii_alphabetic()).any(|word| {
+        SECRET_PARAMETERS.contains(&word)
+            || (is_secret_name(word) && !PLAIN_PARAMETERS.contains(&word))
+    });
+    if is_secret && !value.is_empty() { Secrecy::Secret } else { Secrecy::Possible }
+}
+
+/// Judges the text around variables. Punctuation and the labels of variables are not secret.
+pub(super) fn literal_secrecy(parts: &[Part<'_>]) -> Secrecy {
+    for (index, part) in parts.iter().enumerate() {
+        let Part::Literal(text) = *part else { continue };
+        let is_before_variable = matches!(parts.get(index + 1), Some(Part::Variable { .. }));
+        let text = if is_before_variable { without_label(text) } else { text };
+        if text.contains(char::is_alphanumeric) {
+            return Secrecy::Possible;
+        }
+    }
+    Secrecy::None
+}
+
+/// Removes what names the following value, as in `Bearer `, `session=` or `"password": "`.
+fn without_label(text: &str) -> &str {
+    let text = text.trim_end_matches([' ', '"']);
+    match text.strip_suffix('=').or(text.strip_suffix("\":")) {
+        Some(rest) => rest.trim_end_matches(|c: char| c.is_alphanumeric() || "_-".contains(c)),
+        None if AUTH_SCHEMES.iter().any(|scheme| text.eq_ignore_ascii_case(scheme)) => "",
+        None => text,
+    }
+}
+
+/// Returns the data of a `send` step for display.
+pub(crate) fn hide_sent(bytes: &[u8]) -> Vec<u8> {
+    redactor_for([RequestPart::Send(bytes)]).redact_bytes(bytes)
 }
 
 fn add_header_value(redactor: &mut Redactor, value: &str) {
@@ -225,7 +281,12 @@ mod tests {
             (Body("{}"), Secrecy::Secret),
             (Path("/a?b"), Secrecy::Possible),
             (Path("/a"), Secrecy::None),
-            (Send(b"PING"), Secrecy::Possible),
+            (Path("/?a=b&access_token=c"), Secrecy::Secret),
+            (Path("/?X-Amz-Signature=c"), Secrecy::Secret),
+            (Path("/?authorization=c"), Secrecy::Secret),
+            (Path("/?author_id=1&keyword=token&design=a&token="), Secrecy::Possible),
+            (Send(b"PING\r\n"), Secrecy::None),
+            (Send(b"AUTH k3y7"), Secrecy::Possible),
         ]
         .into_iter()
         .enumerate()

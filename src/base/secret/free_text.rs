@@ -43,7 +43,7 @@ impl<'a> FreeText<'a> {
         Ok(expanded)
     }
 
-    fn parts(self) -> Vec<Part<'a>> {
+    pub(super) fn parts(self) -> Vec<Part<'a>> {
         let text = self.0;
         let mut parts = Vec::new();
         let mut literal_start = 0;

@@ -1,6 +1,6 @@
 //! The custom HTTP headers of a check or an alert receiver.
 
-use super::{Environment, RequestPart, Secret, Template};
+use super::{Environment, Secret, Template, Written};
 use crate::base::text::http::{is_header_value, is_token};
 
 /// Maximum number of custom headers in one request.
@@ -30,13 +30,8 @@ impl HeaderTemplate {
         Ok(HeaderTemplate { name: name.to_string(), value: value.parse()? })
     }
 
-    /// Returns the header as it is written, for deciding whether it is secret.
-    pub(crate) fn request_part(&self) -> RequestPart<'_> {
-        let value = self.value.source();
-        if self.value.has_variables() {
-            return RequestPart::Variable(value);
-        }
-        RequestPart::Header { name: &self.name, value }
+    pub(crate) fn written(&self) -> Written<'_> {
+        Written::Header { name: &self.name, value: self.value.source() }
     }
 
     /// Expands the environment variables in the header's value.

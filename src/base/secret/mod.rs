@@ -5,21 +5,23 @@
 //! hides the text, so a secret can reach a message only through an explicit call.
 //!
 //! [`RequestPart`] defines which parts of a request are secret, and a [`Redactor`] removes them from
-//! what a server sends back.
+//! what a server sends back. [`Written`] applies that definition to the values of a configuration.
 
 mod credentials;
 mod definition;
 mod free_text;
 mod headers;
 mod template;
+mod written;
 
 use std::fmt;
 
 pub(crate) use credentials::{Credentials, split_login, split_user_info};
-pub(crate) use definition::{RequestPart, Secrecy, is_plain_header, redactor_for};
+pub(crate) use definition::{RequestPart, Secrecy, hide_sent, is_plain_header, redactor_for};
 pub(crate) use free_text::FreeText;
 pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
 pub(crate) use template::{Environment, Template};
+pub(crate) use written::Written;
 
 pub(crate) use crate::base::text::redact::{HIDDEN, Redactor};
 

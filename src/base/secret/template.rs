@@ -62,13 +62,7 @@ impl Template {
     /// Returns a form that is safe to display. It contains only the `${NAME}` variable references,
     /// or is `***` if there are none.
     pub(crate) fn redacted(&self) -> String {
-        let mut text = String::new();
-        for part in self.parts() {
-            if let Part::Variable { name, is_explicit } = part {
-                text.extend([if is_explicit { EXPLICIT_START } else { "${" }, name, "}"]);
-            }
-        }
-        if text.is_empty() { HIDDEN.to_string() } else { text }
+        describe_variables(&self.parts())
     }
 
     /// Replaces each variable with its value. The values themselves are not expanded again.
@@ -117,8 +111,19 @@ pub(super) enum Part<'a> {
     },
 }
 
+/// Returns the references to variables among `parts`, or `***` if there are none.
+pub(super) fn describe_variables(parts: &[Part<'_>]) -> String {
+    let mut text = String::new();
+    for part in parts {
+        if let Part::Variable { name, is_explicit } = part {
+            text.extend([if *is_explicit { EXPLICIT_START } else { "${" }, name, "}"]);
+        }
+    }
+    if text.is_empty() { HIDDEN.to_string() } else { text }
+}
+
 /// Splits text into literal parts and variables. Returns `None` if a reference is malformed.
-fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
+pub(super) fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
     let mut parts = Vec::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("${") {

@@ -154,6 +154,8 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         ));
     }
 
+    hints.extend(secret_hints(before, after));
+
     let used: HashSet<&Name> = after.targets.iter().filter_map(|t| t.group.as_ref()).collect();
     for group in after.groups.iter().skip(before.groups.len()) {
         let name = &group.name;
@@ -164,6 +166,26 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         }
     }
     hints
+}
+
+/// Returns the warnings about secrets and agents in groups that an edit has given rise to.
+fn secret_hints(before: &Fleet, after: &Fleet) -> Vec<String> {
+    let mut after = after.clone();
+    after.inherit_group_agents();
+    if after.agents == before.agents && after.groups == before.groups {
+        // Only the targets that now send something else, or to other agents, are concerned.
+        let mut earlier = before.targets.iter();
+        after.targets.retain(|new| {
+            earlier.next().is_none_or(|old| {
+                old.exchange != new.exchange
+                    || old.probers() != new.probers()
+                    || old.group != new.group
+            })
+        });
+    } else if after.secret_warnings() == before.secret_warnings() {
+        return Vec::new();
+    }
+    after.secret_warnings().iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
 fn render(args: &Args, editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) -> String {

@@ -7,9 +7,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
-use crate::base::secret::{
-    Credentials, Environment, HIDDEN, Redactor, Template, split_login, split_user_info,
-};
+use crate::base::secret::{Credentials, Environment, Redactor, Template};
 use crate::base::units::{HostPort, HttpUrl};
 
 /// A URL type that identifies a server and contains no credentials.
@@ -126,20 +124,6 @@ impl<T: ServerUrl> UrlTemplate<T> {
         self.template.source()
     }
 
-    /// Returns the URL as it was written, but with any literal password redacted.
-    pub(crate) fn without_password(&self) -> String {
-        let Some(url) = split_user_info(self.source()) else {
-            return self.source().to_string();
-        };
-        match split_login(url.user_info) {
-            Some((user, password)) => {
-                let password = password.parse().map_or(HIDDEN.into(), |t: Template| t.redacted());
-                format!("{}{user}:{password}@{}", url.before, url.after)
-            }
-            None => self.source().to_string(),
-        }
-    }
-
     /// Returns the endpoint, or `None` if its URL needs an environment variable to be expanded.
     pub(crate) fn literal(&self) -> Option<Endpoint<T>> {
         self.resolve(&|_| None).ok()
@@ -249,14 +233,13 @@ mod tests {
 
     #[test]
     fn displayed_forms_omit_secrets() {
-        for (text, origin, without_password) in [
-            ("http://me:t0ken@h:81/x", "http://h:81", "http://me:***@h:81/x"),
-            ("http://me:${PASSWORD}@h?x", "http://h", "http://me:${PASSWORD}@h?x"),
-            ("${URL}t0ken/x", "${URL}", "${URL}t0ken/x"),
-            ("http://${HOST}/x", "http://${HOST}", "http://${HOST}/x"),
+        for (text, origin) in [
+            ("http://me:t0ken@h:81/x", "http://h:81"),
+            ("http://me:${PASSWORD}@h?x", "http://h"),
+            ("${URL}t0ken/x", "${URL}"),
+            ("http://${HOST}/x", "http://${HOST}"),
         ] {
             assert_eq!(template(text).origin(), origin);
-            assert_eq!(template(text).without_password(), without_password);
         }
     }
 

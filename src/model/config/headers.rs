@@ -55,9 +55,13 @@ pub(super) fn read_headers<T>(
 
 fn write_templates(headers: &[HeaderTemplate], hides_secrets: bool) -> String {
     let mut members = Vec::new();
-    for HeaderTemplate { name, value } in headers {
-        let value = if hides_secrets { quote(&value.redacted()) } else { quote(value.source()) };
-        members.push(format!("{}: {value}", quote(name)));
+    for header in headers {
+        let value = if hides_secrets {
+            quote(&header.written().shown())
+        } else {
+            quote(header.value.source())
+        };
+        members.push(format!("{}: {value}", quote(&header.name)));
     }
     write_members(&members)
 }

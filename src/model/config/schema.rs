@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::parse_context::{KeyPath, ParseContext, quoted};
 use super::{duration_in_range, integer_in_range};
 use crate::base::json::{self, Field, Kind, Value, quote};
-use crate::base::secret::Template;
+use crate::base::secret::{Template, Written};
 use crate::base::text::closest_match;
 use crate::base::units::{HostPort, format_duration, parse_duration};
 use crate::model::Name;
@@ -197,9 +197,7 @@ impl<'v> Keys<'_, 'v> {
             name,
             slot,
             |cx| read_secret(cx, "expected a URL in quotes"),
-            |url: &UrlTemplate<T>| {
-                if hides_secrets { quote(&url.without_password()) } else { quote(url.source()) }
-            },
+            |url: &UrlTemplate<T>| write_secret(Written::Url, url.source(), hides_secrets),
         );
     }
 
@@ -210,9 +208,7 @@ impl<'v> Keys<'_, 'v> {
             name,
             slot,
             |cx| read_secret(cx, "expected text in quotes"),
-            |text: &Template| {
-                if hides_secrets { quote(&text.redacted()) } else { quote(text.source()) }
-            },
+            |text: &Template| write_secret(Written::Password, text.source(), hides_secrets),
         );
     }
 
@@ -416,6 +412,15 @@ impl<'v> ParseContext<'_, 'v> {
             }
         });
     }
+}
+
+/// Serializes `text`, which is a value of the given `kind`, either in full or for display.
+pub(super) fn write_secret<'t>(
+    kind: fn(&'t str) -> Written<'t>,
+    text: &'t str,
+    hides_secrets: bool,
+) -> String {
+    if hides_secrets { quote(&kind(text).shown()) } else { quote(text) }
 }
 
 pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {

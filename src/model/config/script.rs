@@ -10,7 +10,7 @@ use super::http::{self, HTTP_KEYS, check_server_name};
 use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, to_compact_json, to_json_line, to_redacted_json_line};
 use crate::base::json::{Kind, quote};
-use crate::base::secret::{Environment, HIDDEN, RequestPart, Secrecy, redactor_for};
+use crate::base::secret::{Environment, Secrecy, Written, hide_sent};
 use crate::base::text::closest_match;
 use crate::base::units::{Family, Host, HostPort, is_host};
 use crate::model::http::HttpCheck;
@@ -123,20 +123,27 @@ impl Exchange {
     }
 
     /// Returns what a probe sends that may be secret, as it is written in the fleet file.
-    pub(crate) fn request_parts(&self) -> Vec<RequestPart<'_>> {
+    pub(crate) fn written_values(&self) -> Vec<Written<'_>> {
         match &self.script {
             None => Vec::new(),
-            Some(FleetScript::Preset(preset)) => preset.request_parts(),
+            Some(FleetScript::Preset(preset)) => preset.written_values(),
             Some(FleetScript::Steps(steps)) => {
                 let sent = steps.iter().filter_map(|step| step.send.as_deref());
-                sent.filter(|bytes| !is_preset_data(bytes)).map(RequestPart::Send).collect()
+                sent.filter(|bytes| !is_preset_data(bytes)).map(Written::Send).collect()
             }
         }
     }
 
     /// Returns the highest secrecy of anything that a probe sends.
     pub(crate) fn secrecy(&self) -> Secrecy {
-        self.request_parts().into_iter().map(RequestPart::secrecy).max().unwrap_or_default()
+        self.written_values().into_iter().map(Written::secrecy_expanded).max().unwrap_or_default()
+    }
+
+    /// Returns whether the query holds a secret, and nothing else does.
+    pub(crate) fn has_secret_only_in_query(&self) -> bool {
+        let mut secrets = self.written_values();
+        secrets.retain(|value| value.secrecy_expanded() >= Secrecy::Secret);
+        matches!(secrets[..], [Written::Path(_)])
     }
 
     /// Returns the HTTP check with its variables expanded, if the preset is `http` or `https`.
@@ -245,27 +252,17 @@ impl FleetScript {
         match self {
             FleetScript::Preset(preset) if **preset == Preset::new(preset.name) => self.json(),
             FleetScript::Preset(preset) => {
-                let path = preset.path.as_deref().map(hide_query_values);
+                let path = preset.path.as_deref().map(|path| Written::Path(path).shown());
                 to_redacted_json_line(&Preset { path, ..Preset::clone(preset) })
             }
             FleetScript::Steps(steps) => to_compact_json(steps.iter().map(|step| {
-                let redact =
-                    |sent: &[u8]| redactor_for([RequestPart::Send(sent)]).redact_bytes(sent);
-                RawStep { send: step.send.as_deref().map(redact), ..step.clone() }
+                let hide = |sent: &[u8]| {
+                    if is_preset_data(sent) { sent.to_vec() } else { hide_sent(sent) }
+                };
+                RawStep { send: step.send.as_deref().map(hide), ..step.clone() }
             })),
         }
     }
-}
-
-/// Replaces the values in the query of `path`, except those that refer to the environment.
-pub(super) fn hide_query_values(path: &str) -> String {
-    let Some((path, query)) = path.split_once('?') else { return path.to_string() };
-    let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
-        Some((_, value)) if value.starts_with("${env:") && value.ends_with('}') => parameter.into(),
-        Some((name, value)) if !matches!(value, "" | "=") => format!("{name}={HIDDEN}"),
-        _ => HIDDEN.to_string(),
-    });
-    format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
 }
 
 /// The object form of a preset, which is used when the preset has parameters.

@@ -13,6 +13,8 @@ mod pages;
 mod places;
 mod revoked;
 mod rights;
+#[cfg(unix)]
+mod secrets;
 mod strangers;
 mod tamper;
 

@@ -81,7 +81,7 @@ impl AddOutcome {
         }
         hints.extend(self.probers.iter().cloned());
         if self.stores_secret {
-            hints.push("the password is stored in the file, which other users can't read; to keep it out, write ${NAME} in its place, in single quotes".to_string());
+            hints.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
         if self.lacks_port {
             hints.push(PING_HINT.to_string());
@@ -212,6 +212,8 @@ pub(super) fn describe_new_targets(fleet: &Fleet, outcome: &mut AddOutcome) {
     let untried = Placements::default();
     fleet.assign(Some(&untried));
     outcome.probers = fleet.describe_all(fleet.targets.iter(), &untried);
+    let exposed = fleet.exposure_warnings(&fleet.targets, None);
+    outcome.probers.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
 
     if let Some(unnamed) = fleet.targets.iter().find(|target| target.probers().is_none()) {
         let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());

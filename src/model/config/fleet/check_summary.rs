@@ -1,8 +1,9 @@
 //! Describes what a target's check does, for the operator and without secrets.
 
 use super::FleetTarget;
+use crate::base::secret::Written;
 use crate::base::units::{Host, HostPort, HttpUrl};
-use crate::model::config::script::{FleetScript, hide_query_values};
+use crate::model::config::script::FleetScript;
 use crate::model::http::{Redirects, StatusPattern};
 use crate::model::script::preset::Preset;
 use crate::model::{CheckKind, Want};
@@ -46,7 +47,7 @@ impl FleetTarget {
         let url = HttpUrl {
             is_secure: self.exchange.uses_tls(),
             address: HostPort { host, port: self.address.port },
-            target: hide_query_values(preset.path.as_deref().unwrap_or("/")).into(),
+            target: Written::Path(preset.path.as_deref().unwrap_or("/")).shown().into(),
         };
         let default_method = if options.request_body.is_some() { "POST" } else { "GET" };
         let method = options.method.as_deref().unwrap_or(default_method);

@@ -5,7 +5,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::base::secret::{Template, split_user_info};
+use crate::base::secret::{HIDDEN, Template, split_user_info};
 use crate::base::units::HttpUrl;
 use crate::model::Name;
 use crate::model::alert::{
@@ -67,8 +67,21 @@ impl MethodKeys {
         }
     }
 
+    /// Replaces a program's arguments and a message's template, which may contain a token.
+    fn hide_opaque_text(&mut self) {
+        if let Some(command) = self.run.as_mut().filter(|command| command.len() > 1) {
+            command.splice(1.., [HIDDEN.to_string()]);
+        }
+        if let PayloadFormat::Template(text) = &mut self.body {
+            *text = HIDDEN.to_string();
+        }
+    }
+
     /// Parses or serializes the keys of all delivery methods.
     fn visit(&mut self, keys: &mut Keys<'_, '_>) {
+        if keys.hides_secrets() {
+            self.hide_opaque_text();
+        }
         keys.describe("the program to run, and its arguments");
         keys.string_list::<String>("run", &mut self.run, RUN_ARGS_MAX, "text in quotes");
         keys.describe("the URL to post messages to, instead of `run`");

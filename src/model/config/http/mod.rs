@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use super::headers::{read_headers, write_members};
 use super::parse_context::ParseContext;
-use super::schema::{Entry, Keys, to_json_line};
+use super::schema::{Entry, Keys, to_json_line, write_secret};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{
-    Credentials, Environment, FreeText, HEADERS_MAX, HIDDEN, HeaderTemplate, RequestPart, Secret,
-    SecretHeader, Template, is_plain_header,
+    Credentials, Environment, FreeText, HEADERS_MAX, HeaderTemplate, Secret, SecretHeader,
+    Template, Written, is_plain_header,
 };
 use crate::base::units::{Host, HostPort, is_host, percent_encode, refuse_variable_in_host};
 use crate::model::http::{HttpCheck, HttpOptions, Redirects, StatusPattern, is_credential};
@@ -79,16 +79,14 @@ pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
         "user",
         &mut preset.user,
         |cx| read_secret(cx, check_user),
-        |user: &String| quote(if hides_user { HIDDEN } else { user }),
+        |user: &String| write_secret(Written::Password, user, hides_user),
     );
     keys.describe("the password of `user`");
     keys.key(
         "password",
         &mut preset.http.password,
         |cx| read_secret(cx, parse_password),
-        |password: &Template| {
-            if hides_secrets { quote(&password.redacted()) } else { quote(password.source()) }
-        },
+        |password: &Template| write_secret(Written::Password, password.source(), hides_secrets),
     );
 }
 
@@ -140,28 +138,17 @@ pub(super) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
 }
 
 impl Preset {
-    /// Returns the parts of the preset's HTTP request as they are written in the fleet file. Text
-    /// that refers to the environment is a [`RequestPart::Variable`].
-    pub(crate) fn request_parts(&self) -> Vec<RequestPart<'_>> {
+    /// Returns the values in the preset's HTTP request that may be secret.
+    pub(crate) fn written_values(&self) -> Vec<Written<'_>> {
         let options = &self.http;
-        let mut parts = Vec::new();
-        parts.extend(self.path.as_deref().map(RequestPart::Path));
-        parts.extend(options.request_body.as_ref().map(|body| RequestPart::Body(body.expose())));
-        for (_, text) in self.free_texts().filter(|(_, text)| text.has_variables()) {
-            parts.push(RequestPart::Variable(text.0));
-        }
-        parts.extend(options.headers.iter().map(HeaderTemplate::request_part));
+        let mut values = Vec::from_iter(self.path.as_deref().map(Written::Path));
+        values.extend(options.request_body.as_ref().map(|body| Written::Body(body.expose())));
+        values.extend(options.headers.iter().map(HeaderTemplate::written));
         if let Some(user) = self.user.as_deref().filter(|_| self.is_http()) {
-            let password = options.password.as_ref().map(Template::source);
-            // Without a password, the user name may be an access token.
-            let secret = password.unwrap_or(user);
-            parts.push(if secret.parse().is_ok_and(|text: Template| text.has_variables()) {
-                RequestPart::Variable(secret)
-            } else {
-                RequestPart::Login { user, password: password.unwrap_or_default() }
-            });
+            values
+                .push(Written::Password(options.password.as_ref().map_or(user, Template::source)));
         }
-        parts
+        values
     }
 
     /// Returns whether the preset sends a password, a token or a cookie to an HTTP server.
@@ -367,7 +354,7 @@ fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
         "request_body",
         slot,
         |cx| read_secret(cx, parse_request_body),
-        |body: &Secret| quote(if hides_secrets { HIDDEN } else { body.expose() }),
+        |body: &Secret| write_secret(Written::Body, body.expose(), hides_secrets),
     );
 }
 

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 
 use super::placement::{Placement, Placements, Stage, written_scope};
 use super::{Candidate, Outcome, Roster, Rule, Sighting};
-use crate::base::secret::Secrecy;
 use crate::base::text::format_list;
 use crate::base::units::AddressScope;
 use crate::model::Name;
 use crate::model::config::{Fleet, FleetTarget};
 
 /// Maximum number of agents or targets that a message lists by name.
-const NAMED_MAX: usize = 10;
-const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
+pub(super) const NAMED_MAX: usize = 10;
+pub(super) const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
 
 impl Fleet {
     /// Returns a phrase such as `attic, because its group says so`, which completes "probed by".
@@ -92,44 +91,7 @@ impl Fleet {
             let more = warnings.drain(NAMED_MAX..).count();
             warnings.push(format!("the same applies to {more} more"));
         }
-        warnings
-    }
-
-    /// Returns warnings about checks that agents in groups don't get because of a secret, or do get
-    /// although they may contain one.
-    pub(crate) fn secret_warnings(&self) -> Vec<String> {
-        let roster = Roster::of(self);
-        let mut withheld = Vec::new();
-        let mut exposed = Vec::new();
-        for target in self.targets.iter().filter(|target| target.probers().is_none()) {
-            if roster.rules(target, None).any(|(_, rule)| rule == Rule::Secret) {
-                withheld.push(target.name.as_str());
-            } else if target.exchange.secrecy() == Secrecy::Possible
-                && roster
-                    .rules(target, None)
-                    .any(|(agent, rule)| agent.is_grouped && rule.assigns())
-            {
-                exposed.push(target.name.as_str());
-            }
-        }
-        let mut warnings = Vec::new();
-        for (names, problem) in [
-            (
-                withheld,
-                "a header or request body may be secret, so agents in groups don't get the check",
-            ),
-            (
-                exposed,
-                "agents in groups get the query or \"send\" step, which may contain a secret",
-            ),
-        ] {
-            if !names.is_empty() {
-                warnings.push(format!(
-                    "{}: {problem}; {HOW_TO_CHOOSE}",
-                    format_list(&names, NAMED_MAX)
-                ));
-            }
-        }
+        warnings.extend(self.exposure_warnings(targets, Some(placements)));
         warnings
     }
 }

@@ -9,7 +9,7 @@
 //! | 1 | the target or its group has `agents` | if it is listed |
 //! | 2 | the target is a heartbeat or has credentials | if it is the manager |
 //! | 3 | the target is one of the agent's anchors | yes |
-//! | 4 | the agent is in a group, and the check has a secret | no |
+//! | 4 | the agent is in a group, and the check has a secret, except a query that it has already | no |
 //! | 5 | the agent probed the target before the manager had these rules | yes |
 //! | 6 | the agent is in a group, and the target's group has a `token_file` | no |
 //! | 7 | the address is private for the agent | if the [`Placement`] admits it |
@@ -20,6 +20,7 @@
 mod describe;
 mod learn;
 mod placement;
+mod secrets;
 
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
@@ -30,6 +31,7 @@ pub(crate) use placement::Placements;
 use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget};
 use crate::base::secret::Secrecy;
 use crate::model::Name;
+use crate::model::config::Catalogue;
 use placement::Placement;
 
 /// An agent list that contains only the built-in agent.
@@ -72,6 +74,7 @@ struct Candidate<'f> {
 struct Roster<'f> {
     candidates: Vec<Candidate<'f>>,
     invited: &'f [FleetAgent],
+    catalogue: &'f Catalogue,
     /// The groups with a `token_file`, which belong to customers even if they have no agents.
     customer_groups: HashSet<&'f Name>,
     /// Whether the manager can take a target, which it can't if a remote agent has its name.
@@ -92,6 +95,7 @@ impl<'f> Roster<'f> {
         Roster {
             candidates: candidates.collect(),
             invited: &fleet.invited,
+            catalogue: &fleet.catalogue,
             customer_groups: customers.map(|group| &group.name).collect(),
             has_fallback: all.all(|agent| agent.is_built_in() || agent.name.as_str() != BUILT_IN),
         }
@@ -105,6 +109,12 @@ impl<'f> Roster<'f> {
         placement: Option<&'a Placement>,
     ) -> impl Iterator<Item = (Candidate<'f>, Rule)> + 'a {
         let has_secret = target.exchange.secrecy() >= Secrecy::Secret;
+        // Earlier releases gave such a query to all agents, and taking it back wouldn't protect it.
+        let informed = if has_secret && target.exchange.has_secret_only_in_query() {
+            self.catalogue.unnamed_holders(target)
+        } else {
+            Vec::new()
+        };
         let is_of_customer =
             target.group.as_ref().is_some_and(|group| self.customer_groups.contains(group));
         let has_ungrouped = self.candidates.iter().any(|candidate| !candidate.is_grouped);
@@ -113,7 +123,7 @@ impl<'f> Roster<'f> {
             let must_wait = is_grouped && has_ungrouped;
             let rule = if agent.anchors.contains(&target.name) {
                 Rule::Anchor
-            } else if is_grouped && has_secret {
+            } else if is_grouped && has_secret && !informed.contains(&agent.name) {
                 Rule::Secret
             } else if placement.is_some_and(|placement| placement.keeps(target, &agent.name)) {
                 Rule::Kept

@@ -119,7 +119,8 @@ fn the_first_rule_that_applies_decides() {
         (http(r#""headers": {"X-Api-Key": "a"}"#), ungrouped),
         (http(r#""request_body": "a""#), ungrouped),
         (http(r#""headers": {"User-Agent": "a"}"#), ALL),
-        (http(r#""path": "/?token=a""#), ALL),
+        (http(r#""path": "/?token=a""#), ungrouped),
+        (http(r#""path": "/?page=a""#), ALL),
         (r#""group": "bank", "down_when": 5"#.to_string(), ungrouped),
         (r#""group": "websites""#.to_string(), ALL),
     ] {
@@ -269,9 +270,39 @@ fn the_pins_of_an_earlier_release_stay() {
 }
 
 #[test]
+fn an_agent_in_a_group_keeps_only_a_secret_query_that_it_has_already() {
+    let query = r#""api http://h/?token=a""#;
+    let named = r#"{"name": "api", "address": "h:80", "agents": ["shop"],
+        "script": {"preset": "http", "path": "/?token=a"}}"#;
+    let header = r#"{"name": "api", "address": "h:80",
+        "script": {"preset": "http", "path": "/?token=a", "headers": {"A": "b"}}}"#;
+    for (before, after, is_kept) in [
+        (query, query, true),
+        (query, r#""renamed http://h/?token=a""#, true),
+        (query, r#""api http://h/?token=b""#, false),
+        (r#""api http://h/""#, query, false),
+        (named, query, false),
+        (header, header, false),
+    ] {
+        let mut catalogue = Play::upgraded(before, "[]").fleet.catalogue;
+        // The decision must survive being recorded.
+        for now in [Wall(2), Wall(3)] {
+            let mut play = Play::new(after);
+            play.fleet.catalogue = catalogue;
+            play.fleet.assign(Some(&play.placements));
+            play.fleet.update_catalogue(now);
+            play.see(".....");
+            assert_eq!(probers(&play.fleet).contains("shop"), is_kept, "{before} {after}");
+            assert_eq!(play.warnings().contains("(shop) have the check's secret"), is_kept);
+            catalogue = play.fleet.catalogue;
+        }
+    }
+}
+
+#[test]
 fn validation_warns_about_secrets_and_agents_in_groups() {
     let play = Play::new(
-        r#""open http://h/", "query http://h/?id=1", {"name": "sent", "address": "h:1", "script": [{"send": "a"}]},
+        r#""open http://h/", "query http://h/?id=1", {"name": "sent", "address": "h:1", "script": [{"send": "AUTH k3y7"}]},
         {"name": "body", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#,
     );
     let warnings = play.fleet.secret_warnings();

@@ -4,10 +4,8 @@ use std::fmt;
 
 use super::draft::{Draft, is_json};
 use super::{Section, Selector, Setting};
-use crate::base::json::{self, Field, Kind};
+use crate::base::json::{self, Kind};
 use crate::base::secret::HIDDEN;
-use crate::base::text::redact::redact_input;
-use crate::model::alert::PayloadFormat;
 use crate::model::config::parse_context::Problem;
 use crate::model::config::schema::{Entry, redacted_members, settings};
 use crate::model::config::{Fleet, FleetTarget};
@@ -133,10 +131,8 @@ impl Fleet {
             Section::Export => written_keys(&self.export[index]),
             Section::Fleet => written_keys(&self.top_level()),
         };
-        match section {
-            Section::Fleet => keys.retain(|written| !is_list(&written.key)),
-            Section::Alert | Section::Export => keys.iter_mut().for_each(hide_destination),
-            _ => {}
+        if section == Section::Fleet {
+            keys.retain(|written| !is_list(&written.key));
         }
         keys
     }
@@ -218,31 +214,6 @@ fn as_typed(key: &str, json: &str) -> String {
             items.map_or_else(|| json.to_string(), |items| items.join(","))
         }
         _ => json.to_string(),
-    }
-}
-
-/// Hides what may be a token in the destination of a receiver or an export: the path of a URL, the
-/// arguments of a program, and a template.
-fn hide_destination(WrittenKey { key, json, shown }: &mut WrittenKey) {
-    match key.as_str() {
-        "run" => {
-            let list = json::parse(json.as_bytes()).ok();
-            let words = list.and_then(|list| Vec::<String>::read(&list).ok()).unwrap_or_default();
-            if let [program, _, ..] = &words[..] {
-                *shown = format!("{program},{HIDDEN}");
-            }
-        }
-        "body" if matches!(shown.parse(), Ok(PayloadFormat::Template(_))) => {
-            *shown = HIDDEN.to_string();
-        }
-        "webhook" | "influx" | "proxy" | "smtp" => {
-            // A URL such as `${SERVER}/topic` has no scheme, but its path is just as secret.
-            *shown = match shown.split_once('/') {
-                Some((start, _)) if !shown.contains("://") => format!("{start}/{HIDDEN}"),
-                _ => redact_input(shown),
-            };
-        }
-        _ => {}
     }
 }
 

@@ -139,10 +139,10 @@ fn changes_and_settings_are_shown_without_secrets() {
         ("web~password=s3cret2", "web: password = *** (was ***)"),
         (
             "web~headers.A=s3cret ${T}~path=/?key=s3cret",
-            "web: path = /?key=***\nweb: headers.A = ${T}",
+            "web: path = /?key=***\nweb: headers.A = ***${T}",
         ),
         ("alert:a~webhook=https://h/s3cret", "alert:a: created\nalert:a: webhook = https://h/…"),
-        ("alert:a~webhook=${URL}/s3cret", "alert:a: webhook = ${URL}/*** (was https://h/…)"),
+        ("alert:a~webhook=${URL}/s3cret", "alert:a: webhook = ${URL}/… (was https://h/…)"),
         ("alert:a~body=s3cret {{text}}", "alert:a: body = ***"),
         ("alert:b~run=curl,-u,s3cret", "alert:b: created\nalert:b: run = curl,***"),
         ("export:c~influx=http://h/w?p=s3cret", "export:c: created\nexport:c: influx = http://h/…"),
