@@ -210,7 +210,7 @@ for to in $receivers; do expect "$to" "$up_max" "shop up"; done
 say "Killing the agent attic:"
 broke=$(now_ms)
 stop "$attic"
-for to in $receivers; do expect "$to" "$away_max" "attic away"; done
+for to in $receivers; do expect "$to" "$away_max" "attic: no contact"; done
 
 say "Stopping shop, while only the agent cellar probes it:"
 broke=$(now_ms)

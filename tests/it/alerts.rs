@@ -312,7 +312,7 @@ fn alerts_report_a_lost_agent_but_not_its_targets() {
     let _manager = site.serve(&[]);
     site.grows("a", 4);
     gone.kill();
-    assert_eq!(subjects(&site, 1), ["a away"]);
+    assert_eq!(subjects(&site, 1), ["a: no contact"]);
     let (_a, _) = site.agent("a", &a.to_string());
     let lines = subjects(&site, 2);
     assert!(lines[1].starts_with("a connected"), "{lines:?}");

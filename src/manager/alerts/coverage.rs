@@ -110,7 +110,7 @@ pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> 
     }
     for incident in incidents {
         let agent = review.agents.entry(incident.agent.clone()).or_default();
-        match incident.ended_at(observer) {
+        match incident.ended_at(observer.sight) {
             Some(at) => agent.ended.push((incident.clone(), at)),
             None => agent.ongoing.push(incident.clone()),
         }
@@ -174,10 +174,10 @@ impl Incident {
 
     /// Returns when the last of the incident's targets became checkable again, ignoring muted and
     /// removed targets. Returns `None` if the incident is still open.
-    fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
+    pub(super) fn ended_at(&self, sight: &dyn Fn(&Name) -> Visibility) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
-            match (observer.sight)(target) {
+            match sight(target) {
                 Visibility::Lost => return None,
                 Visibility::Visible(since) => ended_at = ended_at.max(Some(since)),
                 Visibility::Muted | Visibility::Removed => {}

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use super::receiver::{Receiver, ReceiverState};
 use crate::base::json::{self, Field};
+use crate::base::time_zone::Zone;
 use crate::manager::board::rounds::Rounds;
 use crate::manager::board::{Board, LinkState, Origin, SavedAnnouncements};
 use crate::manager::silences::Muted;
 use crate::model::alert::AlertEvent;
-use crate::model::config::{Fleet, KeyRule, Selection, parse_fleet};
+use crate::model::config::{Fleet, FleetGroup, KeyRule, Selection, parse_fleet};
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, Trace};
 use crate::model::record::{Body, Record};
 use crate::model::{
@@ -298,6 +299,21 @@ impl World {
         self.is_manager_running = true;
     }
 
+    /// Adds the groups `g-0`, `g-1` and so on, each with one agent, a title and the zone CET.
+    fn add_groups(&mut self, titles: &[(&str, &str)]) {
+        for (agent, title) in titles {
+            self.fleet.groups.push(FleetGroup {
+                name: name(&format!("g-{}", self.fleet.groups.len())),
+                agents: vec![name(agent)],
+                title: Some(title.to_string()),
+                zone: Some(Zone::from_posix_rule("CET-1").unwrap()),
+                ..FleetGroup::default()
+            });
+        }
+        self.fleet.update_catalogue(at(self.second));
+        self.board.set_fleet(&self.fleet, at(self.second));
+    }
+
     fn use_provider(&mut self, provider: &str, public: &str) {
         let site = &mut self.sites[0];
         site.addresses.provider = provider.parse().ok();
@@ -332,12 +348,13 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
     assert_eq!(
         world.finish(),
         [
-            "agent branch away: no response; last public address 198.51.100.2, provider's router \
-             198.51.100.1; the other 2 sites are fine; note: circuit 7715"
+            "no contact with agent branch: no response; last public address 198.51.100.2, \
+             provider's router 198.51.100.1; the other 2 sites are fine; note: circuit 7715; \
+             since 13:48 UTC"
                 .to_string(),
             format!(
                 "the line of branch was down for 3m {CAUSE}; agent branch is back; \
-                 the path ends after hop 1, 192.168.1.1"
+                 the path ends after hop 1, 192.168.1.1; the problem began at 13:48 UTC"
             ),
         ]
     );
@@ -349,7 +366,7 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
 #[test]
 fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
     let nightly = r#","outage_after":"2m""#;
-    let (away, back) = ("agent branch away", "the line of branch was down for");
+    let (away, back) = ("no contact with agent branch", "the line of branch was down for");
     for (keys, seconds, expected) in [
         ("", 20, &[][..]),
         (
@@ -374,7 +391,7 @@ fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
     let flapping = "branch is flapping: the line of branch was down for 36s in 3 outages";
     for (last_cut, expected) in [
         (12, &[flapping, "the line of branch was down for 1m48s in 9 outages"][..]),
-        (900, &[flapping, "agent branch away", "the line of branch was down for 15m"]),
+        (900, &[flapping, "no contact with agent branch", "the line of branch was down for 15m"]),
     ] {
         let mut world = World::new(&["branch"], "");
         for _ in 0..8 {
@@ -395,7 +412,7 @@ fn flapping_that_ends_an_announced_outage_says_that_the_site_is_back() {
     }
     world.cut(0, 180);
     let told = world.finish();
-    assert_starts(&told[..2], &["agent branch away", "branch is flapping"]);
+    assert_starts(&told[..2], &["no contact with agent branch", "branch is flapping"]);
     assert!(told[1].contains("; agent branch is back, but further"), "{told:#?}");
 }
 
@@ -436,14 +453,18 @@ fn the_loss_of_the_managers_line_is_not_an_outage_of_the_other_sites() {
     let mut world = World::new(&["local", "branch", "shop"], "");
     world.cut(0, 300);
     world.sites[2].is_running = false;
-    let expected =
-        ["agent local lost its network", "the line of local was down for 5m", "agent shop away"];
+    let expected = [
+        "agent local lost its network",
+        "the line of local was down for 5m",
+        "no contact with agent shop",
+    ];
     assert_starts(&world.finish(), &expected);
 }
 
 #[test]
 fn a_power_cut_covers_the_devices_that_start_slowly_but_not_one_that_stays_down() {
-    let power_cut = ["agent branch away", "branch lost power or rebooted, and was down for 2m30s"];
+    let power_cut =
+        ["no contact with agent branch", "branch lost power or rebooted, and was down for 2m30s"];
     for (nas_delay, expected) in [(80, &[][..]), (400, &["nas down", "nas up"])] {
         let mut world = World::new(&["branch"], "");
         world.sites[0].is_running = false;
@@ -551,5 +572,76 @@ fn a_cut_does_not_delay_the_alert_for_a_server_that_was_already_down() {
         world.cut(0, cut_s);
         assert!(world.finish()[0].starts_with("erp down"), "{:?}", world.told);
         assert_eq!(world.told[0].0, 160);
+    }
+}
+
+#[test]
+fn a_site_is_called_by_the_title_of_its_group_with_the_time_in_its_zone() {
+    let mut world = World::new(&["mum"], "");
+    world.fleet.targets[0].group = Some(name("g-0"));
+    world.add_groups(&[("mum", "Mum's house")]);
+    world.sites[0].failing.insert("nas");
+    world.run(100);
+    world.cut(0, 180);
+    let told = world.finish();
+    assert_eq!(told[0], "nas down from Mum's house: timed out; since 14:48 CET");
+    let starts = ["Mum's house: no contact with agent mum", "the line of Mum's house was down"];
+    assert_starts(&told[1..], &starts);
+    assert!(told[1].ends_with("; since 14:50 CET"), "{told:#?}");
+    assert_eq!(world.told[1].1.title.as_deref(), Some("Mum's house"));
+    assert!(world.board.events_after(0).iter().all(|event| !event.text.contains("Mum's")));
+}
+
+#[test]
+fn a_shared_site_has_only_the_title_of_the_receivers_own_group() {
+    for (pattern, site) in [("group:g-1", "Bakery"), ("nas", "pi"), ("*", "pi")] {
+        let mut world = World::new(&["pi"], "");
+        world.add_groups(&[("pi", "Lawyer"), ("pi", "Bakery")]);
+        let rule = world.receiver.rule.clone();
+        world.receiver.set_rule(&rule, world.fleet.select(&[pattern.parse().unwrap()]));
+        world.cut(0, 32);
+        assert_starts(&world.finish(), &[&format!("the line of {site} was down for 32s")]);
+    }
+}
+
+#[test]
+fn other_sites_are_listed_only_if_that_is_news() {
+    let own_line = "no other site is reachable either (shop), so check the manager's own line";
+    for (agents, shop_earlier_s, expected) in [
+        (&["branch", "shop", "farm"][..], 600, "198.51.100.1; 1 other site is fine; since"),
+        (&["branch", "shop", "local"], 600, "198.51.100.1; since"),
+        (&["branch", "shop"], 600, "198.51.100.1; since"),
+        (&["branch", "shop"], 0, own_line),
+    ] {
+        let mut world = World::new(agents, "");
+        world.sites[1].is_running = false;
+        world.run(shop_earlier_s);
+        world.cut(0, 300);
+        let told = world.finish();
+        let text = told.iter().find(|text| text.starts_with("no contact with agent branch"));
+        assert!(text.is_some_and(|text| text.contains(expected)), "{told:#?}");
+    }
+}
+
+#[test]
+fn a_device_that_fails_within_a_cut_is_announced_with_the_sites_return() {
+    for is_restarted in [false, true] {
+        let mut world = World::new(&["branch"], "");
+        world.sites[0].cut_at = Some(100);
+        world.run(15);
+        world.sites[0].failing.insert("nas");
+        world.run(100);
+        world.sites[0].failing.clear();
+        world.run(25);
+        world.sites[0].cut_at = None;
+        world.sites[0].write_path(240);
+        world.run(1);
+        world.board.set_fleet(&world.fleet, at(241));
+        if is_restarted {
+            world.restart_manager();
+        }
+        let expected = ["no contact", "the line of branch was down", "nas was down from"];
+        assert_starts(&world.finish(), &expected);
+        assert_eq!(world.told[1].0, world.told[2].0);
     }
 }

@@ -16,7 +16,7 @@ use super::shared_agent::{VisibleTrouble, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
 use super::targets::describe_partial_outage;
-use super::titles::Titles;
+use super::titles::Names;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_duration, format_incident_length, format_latency};
@@ -31,21 +31,21 @@ use crate::model::{Name, Rules, Wall};
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
 const LOST_MAX: usize = 20;
 
-/// Returns the one-line description of a change. It calls targets by their `titles`, if any.
+/// Returns the one-line description of a change.
 pub(super) fn describe_change(
     board: &Board,
     change: &Change,
-    audience: &Selection,
-    titles: &Titles,
+    names: Names<'_>,
     now: Wall,
 ) -> String {
-    let name =
-        titles.of_subject(&change.subject, audience).unwrap_or(change.subject.name().as_str());
+    let audience = names.audience;
+    let name = names.title(&change.subject).unwrap_or(change.subject.name().as_str());
     let condition = change.is.condition;
     let subject =
         if condition == Condition::Gone { None } else { board.find_subject(&change.subject) };
     let is_export = matches!(change.subject, Subject::Export(_));
     let is_fleet_file = matches!(change.subject, Subject::FleetFile(_));
+    let zone = zone_of(board, &change.subject, audience);
     match subject {
         None if is_fleet_file && change.is_recovery() => {
             format!("manager {name} has loaded its fleet file")
@@ -70,41 +70,64 @@ pub(super) fn describe_change(
             format!("{name} was paused, and is not checked until it is resumed")
         }
         None => format!("{name} was removed from the fleet"),
-        Some(subject @ SubjectIndex::Agent(agent)) if change.is_past() => {
-            site_text::describe_past(board, agent, change, zone_of(board, subject))
+        Some(SubjectIndex::Agent(agent)) if change.is_past() => {
+            site_text::describe_past(board, agent, name, change, zone)
         }
         Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
-            site_text::describe_line(board, agent, change, now)
+            site_text::describe_line(board, agent, name, change, now)
         }
-        Some(subject) if change.is_past() => {
-            describe_past_outage(name, change, zone_of(board, subject))
-        }
-        Some(SubjectIndex::Agent(agent)) => {
-            describe_agent(board, agent, change, audience, titles, now)
-        }
+        Some(_) if change.is_past() => describe_past_outage(name, change, zone),
+        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, names, now),
         Some(SubjectIndex::Certificate(target)) => {
-            let zone = zone_of(board, SubjectIndex::Certificate(target));
             let status =
                 board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
             format!("certificate of {name} {}", status.as_deref().unwrap_or("is no longer used"))
         }
         Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
-            format!("{name} up, but {}", describe_partial_outage(&board.rows, target, audience))
+            format!("{name} up, but {}", describe_partial_outage(&board.rows, target, names))
         }
         Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
-            describe_target(board, target, name, change, audience)
+            describe_target(board, target, name, change, names)
         }
     }
 }
 
-/// Returns the time zone of the group that the agent or target `subject` belongs to, falling
-/// back to the fleet's time zone.
-fn zone_of(board: &Board, subject: SubjectIndex) -> &Zone {
-    let group = match subject {
-        SubjectIndex::Agent(agent) => board.agents[agent].groups.first(),
-        SubjectIndex::Target(target)
-        | SubjectIndex::Certificate(target)
-        | SubjectIndex::PartialOutage(target) => board.rows.name_and_group(target).1,
+/// Returns the words with which an alert ends, which say when its problem began.
+///
+/// Returns `None` if the description has times of its own, or the change is not about a problem.
+pub(super) fn describe_time(
+    board: &Board,
+    change: &Change,
+    audience: &Selection,
+    now: Wall,
+) -> Option<String> {
+    let Change { subject, was, is, .. } = change;
+    if change.is_past() || matches!(subject, Subject::Certificate(_)) {
+        return None;
+    }
+    let zone = zone_of(board, subject, audience);
+    let (words, began) = match is.condition {
+        _ if !change.is_recovery() => ("since", zone.local(is.since)),
+        Condition::Fine if was.since < is.since => ("the problem began at", zone.local(was.since)),
+        _ => return None,
+    };
+    let is_today = began.date() == zone.local(now).date();
+    Some(format!("{words} {}", if is_today { began.minute() } else { began.date_and_minute() }))
+}
+
+/// Returns the time zone of the group that `subject` belongs to, or else that of the fleet. Of an
+/// agent's groups, those of `audience` come first.
+fn zone_of<'b>(board: &'b Board, subject: &Subject, audience: &Selection) -> &'b Zone {
+    let index = match subject {
+        Subject::Coverage(name) => board.agents.find(name).map(SubjectIndex::Agent),
+        _ => board.find_subject(subject),
+    };
+    let group = match index {
+        Some(SubjectIndex::Agent(agent)) => {
+            let groups = &board.agents[agent].groups;
+            groups.iter().find(|group| audience.has_group(group)).or(groups.first())
+        }
+        index => index.and_then(|index| board.rows.name_and_group(index.target()?).1),
     };
     board.zones.of(group)
 }
@@ -116,10 +139,10 @@ fn describe_target(
     target: TargetNo,
     name: &str,
     change: &Change,
-    audience: &Selection,
+    names: Names<'_>,
 ) -> String {
     let rows = board.rows.agreeing(target, change.is.condition);
-    let agents = audience.list_agents(rows.iter().map(|row| &row.agent));
+    let agents = names.sites(rows.iter().map(|row| &row.agent));
     let total = board.rows.layout().rows_of(target).len();
     let observers = match rows.len() {
         count if count < total => {
@@ -155,11 +178,15 @@ fn describe_agent(
     board: &Board,
     agent: AgentNo,
     change: &Change,
-    audience: &Selection,
-    titles: &Titles,
+    names: Names<'_>,
     now: Wall,
 ) -> String {
     let Change { was, is, .. } = change;
+    let audience = names.audience;
+    let name = &board.agents[agent].name;
+    let site = names.site(name.as_str());
+    let prefix = names.site_title(name.as_str()).map(|title| format!("{title}: "));
+    let prefix = prefix.unwrap_or_default();
     let link = board.agents[agent].link.as_ref();
     let suffix = duration_suffix(change);
     let network = if board.rows.layout().anchors[agent].is_empty() { "network" } else { "uplink" };
@@ -167,7 +194,7 @@ fn describe_agent(
         // An agent that has reconnected keeps the `Away` condition until its results arrive, so
         // describe it as connected but not delivering results.
         (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-            match titles.list(board.blind_spots().lost_targets_of(agent), audience).as_slice() {
+            match names.targets(board.blind_spots().lost_targets_of(agent)).as_slice() {
                 [] => NOT_DELIVERING.to_string(),
                 lost => {
                     format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
@@ -178,12 +205,18 @@ fn describe_agent(
             // The error names another agent if both have the same ID.
             let error = link.map_or("", |link| &link.last_error);
             let is_withheld = Name::mentioned_in(error).any(|name| audience.excludes_agent(&name));
-            with_cause("away", if is_withheld { "" } else { error })
+            let error = if is_withheld { "" } else { error };
+            if names.titles.is_some() {
+                return with_cause(&format!("{prefix}no contact with agent {name}"), error);
+            }
+            with_cause("away", error)
         }
-        (Condition::UplinkDown, _) => describe_uplink_down(board, agent, audience, titles),
-        (Condition::Flapping, _) => return site_text::describe_flapping(board, agent, change, now),
+        (Condition::UplinkDown, _) => describe_uplink_down(board, agent, names),
+        (Condition::Flapping, _) => {
+            return site_text::describe_flapping(board, agent, site, change, now);
+        }
         (Condition::Trouble, _) => {
-            match visible_trouble(&board.agents, &board.rows, &board.agents[agent].name, audience) {
+            match visible_trouble(&board.agents, &board.rows, name, audience) {
                 VisibleTrouble::All => {
                     link.and_then(|link| link.problems().next()).unwrap_or_default()
                 }
@@ -193,7 +226,7 @@ fn describe_agent(
         }
         (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
         (_, Condition::Trouble) => format!("works again{suffix}"),
-        (_, Condition::Flapping) => match site_text::describe_stable(board, agent, change) {
+        (_, Condition::Flapping) => match site_text::describe_stable(board, agent, site, change) {
             Some(text) => return text,
             None => format!("is stable again{suffix}"),
         },
@@ -205,32 +238,27 @@ fn describe_agent(
             (_, Condition::UplinkDown) => format!("has its {network} again"),
             _ => "is back".to_string(),
         };
-        if let Some(text) = site_text::describe_recovery(board, agent, change, &state) {
+        if let Some(text) = site_text::describe_recovery(board, agent, site, change, &state) {
             return text;
         }
     }
-    format!("agent {} {description}", board.agents[agent].name)
+    format!("{prefix}agent {name} {description}")
 }
 
 /// Describes an agent's loss of connectivity, worded to follow "agent NAME".
 ///
 /// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
 /// network fault that the agent measured, and the targets whose latest probe did not succeed.
-fn describe_uplink_down(
-    board: &Board,
-    agent: AgentNo,
-    audience: &Selection,
-    titles: &Titles,
-) -> String {
+fn describe_uplink_down(board: &Board, agent: AgentNo, names: Names<'_>) -> String {
     let anchors = board.rows.layout().anchors[agent].iter();
-    let anchors = titles.list(anchors.map(|row| &board.rows[*row].target.name), audience);
+    let anchors = names.targets(anchors.map(|row| &board.rows[*row].target.name));
     if !anchors.is_empty() {
         return format!("lost its uplink: {} down", anchors.join(", "));
     }
 
     let rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
     let failing = rows.filter(|row| !row.last_probe_succeeded());
-    let unresponsive = titles.list(failing.map(|row| &row.target.name), audience);
+    let unresponsive = names.targets(failing.map(|row| &row.target.name));
     let mut details = Vec::new();
     details.extend(describe_path_fault(&board.agents[agent]));
     if !unresponsive.is_empty() {

@@ -7,11 +7,12 @@
 
 use super::Board;
 use super::blind_spots::{BlindSpot, Visibility};
-use super::change_text::describe_change;
+use super::change_text::{describe_change, describe_time};
 use super::rows::latest_failure;
 use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 use super::site_text;
 use super::subject::SubjectIndex;
+use super::titles::Names;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
@@ -66,8 +67,8 @@ pub trait AlertSource {
     fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
         VisibleTrouble::All
     }
-    /// Returns what an alert adds to an event about a site, such as its addresses and note, for a
-    /// receiver that may see only the agents in `selection`.
+    /// Returns what an alert adds to an event, for a receiver that may see only the agents in
+    /// `selection`: details such as a site's addresses and note, and finally the time.
     fn site_details(&self, _change: &Change, _selection: &Selection) -> Vec<String> {
         Vec::new()
     }
@@ -348,10 +349,13 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn site_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
-        let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) else {
-            return Vec::new();
-        };
-        site_text::details(self.board, agent, change, selection, self.now)
+        let mut details = Vec::new();
+        if let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) {
+            let names = Names { audience: selection, titles: Some(&self.board.titles) };
+            details = site_text::details(self.board, agent, change, names, self.now);
+        }
+        details.extend(describe_time(self.board, change, selection, self.now));
+        details
     }
 
     fn event(&self, change: Change) -> AlertEvent {
@@ -361,11 +365,12 @@ impl AlertSource for BoardView<'_> {
     fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
         let board = self.board;
         let change = board.without_gaps(change);
-        let text = describe_change(board, &change, audience, &board.titles, self.now);
+        let names = Names { audience, titles: Some(&board.titles) };
+        let text = describe_change(board, &change, names, self.now);
         let mut event = AlertEvent::new(change, text);
         event.url = self.url_of(&event.subject);
         event.problem = self.problem(&event.change, audience);
-        event.title = board.titles.of_subject(&event.subject, audience).map(str::to_string);
+        event.title = names.title(&event.subject).map(str::to_string);
         if event.is.condition == Condition::Gone {
             event.is_paused = board.is_paused(&event.subject, audience);
             return event;
@@ -532,7 +537,7 @@ mod tests {
         play.rows(70, "a", "xx xx xx");
         play.link("a", 100, false);
         let event = text(&play, &agent(), Condition::UplinkDown.since(at(90)), 101);
-        assert_eq!(event, "agent a away: closed");
+        assert_eq!(event, "no contact with agent a: closed");
         play.link("a", 160, true);
         play.rows(160, "a", "++ ++");
         let event = text(&play, &agent(), Condition::Away.since(at(100)), 170);

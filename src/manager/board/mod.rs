@@ -80,7 +80,7 @@ pub use snapshot::{
 use subject::SubjectIndex;
 pub use targets::PARTIAL_OUTAGE_DELAY;
 use targets::{Evidence, Round, Targets};
-use titles::Titles;
+use titles::{Names, Titles};
 use unassigned::Unassigned;
 use zones::Zones;
 
@@ -166,6 +166,8 @@ impl Board {
         let named_at = std::mem::replace(&mut self.catalogue, Arc::clone(&catalogue)).stamp();
         let rename = |name: &Name| catalogue.current_name(name, named_at);
 
+        self.rows.update_timelines(now);
+        self.targets.prepare_for_edit(Evidence { rows: &self.rows, agents: &self.agents });
         self.zones = Zones::new(fleet);
         self.titles = Titles::new(fleet);
         self.page_url = fleet.page.link_to("");
@@ -418,10 +420,8 @@ impl Board {
     /// reason for muting it is appended to the event's text.
     fn log_change(&mut self, change: Change, now: Wall) {
         let change = self.without_gaps(change);
-        // The log keeps the names, which commands accept.
-        let titles = Titles::default();
-        let mut text =
-            change_text::describe_change(self, &change, &Selection::default(), &titles, now);
+        let names = Names { audience: &Selection::default(), titles: None };
+        let mut text = change_text::describe_change(self, &change, names, now);
         let target = self.find_subject(&change.subject).and_then(SubjectIndex::target);
         if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
             text += &format!(" ({cause})");

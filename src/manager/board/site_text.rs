@@ -1,9 +1,12 @@
 //! Describes the outages of a site and the state of its line, for the event log and for alerts.
+//!
+//! The parameter `site` is what the reader calls the site: its title, or else its agent's name.
 
 use std::time::Duration;
 
 use super::Board;
-use super::agents::{LiveAgent, MAX_LISTED_NAMES};
+use super::agents::{AWAY_AFTER, LiveAgent, MAX_LISTED_NAMES};
+use super::titles::Names;
 use crate::base::text::format_list;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_incident_length;
@@ -11,10 +14,10 @@ use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     LineState, SiteCause, SiteOutage, describe_evidence, describe_trace, trace_during,
 };
-use crate::model::alert::{Change, Condition, Subject};
-use crate::model::config::{BUILT_IN, Selection};
+use crate::model::Wall;
+use crate::model::alert::{Change, Condition, Subject, TimedCondition};
+use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
-use crate::model::{Name, Wall};
 
 /// An agent that has sent nothing for this long is about to be disconnected.
 const OVERDUE_AFTER: Duration = Duration::from_secs(20);
@@ -26,12 +29,13 @@ const LENGTH_TOLERANCE: Duration = Duration::from_secs(5);
 pub(super) fn describe_recovery(
     board: &Board,
     agent: AgentNo,
+    site: &str,
     change: &Change,
     state: &str,
 ) -> Option<String> {
     let name = &board.agents[agent].name;
     let outages = board.agents.site_timeline(agent).outages_within(change.previous_span());
-    let causes = describe_outages(name, &outages)?;
+    let causes = describe_outages(site, &outages)?;
     let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
     let has_one_cause = outages.iter().all(|outage| outage.cause == outages[0].cause);
     let mut text = format!("{causes}; agent {name} {state}");
@@ -43,7 +47,7 @@ pub(super) fn describe_recovery(
 
 /// Describes each distinct cause among `outages` with its length, in the order in which they first
 /// occurred.
-fn describe_outages(name: &Name, outages: &[SiteOutage]) -> Option<String> {
+fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
     let mut texts = Vec::new();
     for (index, first) in outages.iter().enumerate() {
         if outages[..index].iter().any(|earlier| earlier.cause == first.cause) {
@@ -55,11 +59,11 @@ fn describe_outages(name: &Name, outages: &[SiteOutage]) -> Option<String> {
             length += &format!(" in {count} outages");
         }
         let mut text = match first.cause {
-            SiteCause::Host => format!("{name} lost power or rebooted, and was down for {length}"),
-            SiteCause::Agent => format!("the agent at {name} was stopped for {length}"),
-            SiteCause::Lan => format!("the LAN of {name} was down for {length}"),
-            SiteCause::Line => format!("the line of {name} was down for {length}"),
-            SiteCause::Unknown => format!("{name} was down for {length}, for an unknown reason"),
+            SiteCause::Host => format!("{site} lost power or rebooted, and was down for {length}"),
+            SiteCause::Agent => format!("the agent at {site} was stopped for {length}"),
+            SiteCause::Lan => format!("the LAN of {site} was down for {length}"),
+            SiteCause::Line => format!("the line of {site} was down for {length}"),
+            SiteCause::Unknown => format!("{site} was down for {length}, for an unknown reason"),
         };
         if let Some(evidence) = first.evidence {
             text += &format!(" ({})", describe_evidence(evidence));
@@ -70,34 +74,44 @@ fn describe_outages(name: &Name, outages: &[SiteOutage]) -> Option<String> {
 }
 
 /// Describes an outage, degraded period or backup period that was over before it was announced.
-pub(super) fn describe_past(board: &Board, agent: AgentNo, change: &Change, zone: &Zone) -> String {
-    let name = change.subject.name();
+pub(super) fn describe_past(
+    board: &Board,
+    agent: AgentNo,
+    site: &str,
+    change: &Change,
+    zone: &Zone,
+) -> String {
     let length = format_incident_length(change.counted());
     let text = match change.subject {
-        Subject::Line(_) => format!("the line of {name} was degraded for {length}"),
-        Subject::Backup(_) => format!("{name} was on its backup line for {length}"),
+        Subject::Line(_) => format!("the line of {site} was degraded for {length}"),
+        Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
         _ => {
             let outages = board.agents.site_timeline(agent).outages_within(change.previous_span());
-            describe_outages(name, &outages).unwrap_or(format!("{name} was down for {length}"))
+            describe_outages(site, &outages).unwrap_or(format!("{site} was down for {length}"))
         }
     };
     format!("{text}, from {}", zone.local(change.was.since).through(zone.local(change.is.since)))
 }
 
 /// Describes the start or the end of a degraded period or a backup period.
-pub(super) fn describe_line(board: &Board, agent: AgentNo, change: &Change, now: Wall) -> String {
-    let name = change.subject.name();
+pub(super) fn describe_line(
+    board: &Board,
+    agent: AgentNo,
+    site: &str,
+    change: &Change,
+    now: Wall,
+) -> String {
     let suffix = match change.lasted() {
         Some(length) => format!(" after {}", format_incident_length(length)),
         None => String::new(),
     };
     match (&change.subject, change.is.is_fine()) {
-        (Subject::Backup(_), false) => format!("{name} is on its backup line"),
-        (Subject::Backup(_), true) => format!("{name} is back on its main line{suffix}"),
-        (_, true) => format!("the line of {name} is no longer degraded{suffix}"),
+        (Subject::Backup(_), false) => format!("{site} is on its backup line"),
+        (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
+        (_, true) => format!("the line of {site} is no longer degraded{suffix}"),
         (_, false) => match board.agents.line(agent, now).quality.loss().short_percent() {
-            Some(loss) => format!("the line of {name} is degraded: {loss} packet loss"),
-            None => format!("the line of {name} is degraded"),
+            Some(loss) => format!("the line of {site} is degraded: {loss} packet loss"),
+            None => format!("the line of {site} is degraded"),
         },
     }
 }
@@ -107,46 +121,57 @@ pub(super) fn describe_line(board: &Board, agent: AgentNo, change: &Change, now:
 pub(super) fn describe_flapping(
     board: &Board,
     agent: AgentNo,
+    site: &str,
     change: &Change,
     now: Wall,
 ) -> String {
     let name = &board.agents[agent].name;
     let is_back = change.was.condition.is_site_outage() && !is_down(&board.agents[agent], now);
-    match describe_outages_since(board, agent, change.is.since) {
+    match describe_outages_since(board, agent, site, change.is.since) {
         Some(causes) if is_back => format!(
-            "{name} is flapping: {causes}; agent {name} is back, but further short outages are not \
+            "{site} is flapping: {causes}; agent {name} is back, but further short outages are not \
              reported"
         ),
         Some(causes) => {
-            format!("{name} is flapping: {causes}; further short outages are not reported")
+            format!("{site} is flapping: {causes}; further short outages are not reported")
         }
-        None => format!("{name} is flapping: its outages are not reported one by one"),
+        None => format!("{site} is flapping: its outages are not reported one by one"),
     }
 }
 
 /// Describes the end of flapping, beginning with the number and total length of the outages.
-pub(super) fn describe_stable(board: &Board, agent: AgentNo, change: &Change) -> Option<String> {
+pub(super) fn describe_stable(
+    board: &Board,
+    agent: AgentNo,
+    site: &str,
+    change: &Change,
+) -> Option<String> {
     let name = &board.agents[agent].name;
-    let causes = describe_outages_since(board, agent, change.was.since)?;
+    let causes = describe_outages_since(board, agent, site, change.was.since)?;
     let length = format_incident_length(change.counted());
     Some(format!("{causes}; agent {name} is stable again after {length} flapping"))
 }
 
 /// Describes the outages since the time `since` that have ended.
-fn describe_outages_since(board: &Board, agent: AgentNo, since: Wall) -> Option<String> {
+fn describe_outages_since(
+    board: &Board,
+    agent: AgentNo,
+    site: &str,
+    since: Wall,
+) -> Option<String> {
     let mut outages =
         board.agents.site_timeline(agent).outages_within(Span { from: since, ..Span::ALL });
     outages.retain(|outage| outage.until < Span::ALL.until);
-    describe_outages(&board.agents[agent].name, &outages)
+    describe_outages(site, &outages)
 }
 
 /// Returns what an alert adds to the description of `change`: the site's addresses, traces and note,
-/// and the state of the other sites in `selection`. The event log has none of these.
+/// and the state of the other sites of its audience. The event log has none of these.
 pub(super) fn details(
     board: &Board,
     agent: AgentNo,
     change: &Change,
-    selection: &Selection,
+    names: Names<'_>,
     now: Wall,
 ) -> Vec<String> {
     let mut details = Vec::new();
@@ -173,44 +198,60 @@ pub(super) fn details(
         details.push(format!("{prefix}{}", addresses.join(", ")));
     }
     if is.condition == Condition::Away {
-        details.extend(describe_other_sites(board, agent, selection, now));
+        details.extend(describe_other_sites(board, agent, is.since, names, now));
     }
     details.extend(board.agents[agent].note.as_ref().map(|note| format!("note: {note}")));
     details
 }
 
+/// Describes the other sites, for an alert about one that has had no contact `since` that time.
 fn describe_other_sites(
     board: &Board,
     agent: AgentNo,
-    selection: &Selection,
+    since: Wall,
+    names: Names<'_>,
     now: Wall,
-) -> Option<String> {
+) -> Vec<String> {
     let others = board.agents.all().filter(|other| *other != agent);
-    let others = others.map(|other| &board.agents[other]);
-    let (down, mut fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
-        .filter(|other| selection.has_agent(&other.name))
+    let (down, fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
+        .map(|other| &board.agents[other])
+        .filter(|other| other.name.as_str() != BUILT_IN && names.audience.has_agent(&other.name))
         .partition(|other| is_down(other, now));
-    if !down.is_empty() {
-        // The built-in agent stays connected even if the manager's own line is the cause.
-        fine.retain(|other| other.name.as_str() != BUILT_IN || is_line_known(board, other, now));
-    }
-    let names: Vec<&str> = down.iter().map(|other| other.name.as_str()).collect();
-    let names = format_list(&names, MAX_LISTED_NAMES);
-    Some(match (down.len(), fine.len()) {
-        (0, 0) => return None,
-        (0, 1) => "the other site is fine".to_string(),
-        (0, count) => format!("the other {count} sites are fine"),
-        (_, 0) => {
-            format!("no other site is reachable either ({names}), so check the manager's own line")
+    let list = |is_listed: &dyn Fn(&LiveAgent) -> bool| {
+        let sites = names.sites(down.iter().filter(|site| is_listed(site)).map(|site| &site.name));
+        (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
+    };
+
+    if fine.is_empty() && !is_own_line_up(board, now) {
+        let failed_with_it = |other: &LiveAgent| {
+            other.announced.problem().is_none_or(|problem| since < problem.since.after(AWAY_AFTER))
+        };
+        if let Some(sites) = list(&failed_with_it) {
+            let advice = "so check the manager's own line";
+            return vec![format!("no other site is reachable either ({sites}), {advice}")];
         }
-        (_, 1) => format!("also down: {names}; 1 other site is fine"),
-        (_, count) => format!("also down: {names}; {count} other sites are fine"),
-    })
+    }
+    // A site that receivers can already see failing has an event of its own.
+    let unreported = list(&|other| {
+        other.muted.is_none() && other.alert_condition().is_none_or(TimedCondition::is_fine)
+    });
+    let mut texts = Vec::from_iter(unreported.map(|sites| format!("also down: {sites}")));
+    match (down.len(), fine.len()) {
+        (_, 0) => {}
+        (0, 1) => texts.push("the other site is fine".to_string()),
+        (0, count) => texts.push(format!("the other {count} sites are fine")),
+        (_, 1) => texts.push("1 other site is fine".to_string()),
+        (_, count) => texts.push(format!("{count} other sites are fine")),
+    }
+    texts
 }
 
-fn is_line_known(board: &Board, agent: &LiveAgent, now: Wall) -> bool {
-    let index = board.agents.find(&agent.name);
-    index.is_some_and(|index| board.agents.line(index, now).state != LineState::Unknown)
+/// Returns whether the built-in agent has evidence that the manager's own line works.
+fn is_own_line_up(board: &Board, now: Wall) -> bool {
+    let own = board.agents.all().find(|agent| board.agents[*agent].name.as_str() == BUILT_IN);
+    own.is_some_and(|own| {
+        !is_down(&board.agents[own], now) && board.agents.line(own, now).state != LineState::Unknown
+    })
 }
 
 fn is_down(agent: &LiveAgent, now: Wall) -> bool {

@@ -93,11 +93,11 @@ fn clock_jumps_are_reported_and_cause_no_early_alerts() {
     played.run(7_300, HOUR);
     let expected = [
         (10, "this host's clock is 40d ahead, and is ignored for now"),
-        (60, "agent a away"),
+        (60, "no contact with agent a; since 08:00 UTC"),
         (80, "this host's clock is correct again"),
         (100, "this host's clock is 1h ahead, and is ignored for now"),
         (400, "this host's clock is used again: time moves 1h forward"),
-        (7_260, "agent a away"),
+        (7_260, "no contact with agent a; since 09:00 UTC"),
     ];
     let expected = expected.map(|(second, text)| (second, text.to_string()));
     assert_eq!(played.said, expected);
@@ -192,7 +192,9 @@ fn a_manager_started_in_1970_uses_its_last_saved_time() {
     played.run(3_700, 0);
     let said: Vec<_> = played.said.iter().map(|(at, text)| (*at, text.as_str())).collect();
     // The step of the clock looks like the end of a sleep, after which agents have another minute.
-    let [(1_000, unset), (1_030, set), (1_090, "agent a away")] = said[..] else {
+    let [(1_000, unset), (1_030, set), (1_090, "no contact with agent a; since 08:16 UTC")] =
+        said[..]
+    else {
         panic!("{said:?}");
     };
     assert!(unset.ends_with("behind, and is ignored for now"));
@@ -255,7 +257,7 @@ fn a_fleet_file_that_stays_rejected_causes_one_alert_across_a_restart() {
     played.said.retain(|(_, text)| text.starts_with("manager main"));
     let [(600, rejected), (1_101, loaded)] = &played.said[..] else { panic!("{:?}", played.said) };
     assert!(rejected.contains("rejects its fleet file") && rejected.contains("targetz"));
-    assert_eq!(loaded, "manager main has loaded its fleet file");
+    assert_eq!(loaded, "manager main has loaded its fleet file; the problem began at 08:05 UTC");
 }
 
 /// A manager in simulated time that sends its alerts to Alertmanager.

@@ -14,6 +14,8 @@ use crate::model::{Name, Wall, millis};
 
 /// Maximum number of names listed per state in a subject line.
 const NAMES_MAX: usize = 5;
+/// What a subject line says about a disconnected site.
+const NO_CONTACT: &str = "no contact";
 
 impl Subject {
     /// Returns the JSON key that holds the name of the target, agent or other entity that an event
@@ -94,6 +96,7 @@ impl Notification {
                 Subject::Backup(_) if event.is.is_fine() => "on main line",
                 Subject::Backup(_) if !event.is_recovery() => "on backup line",
                 _ if event.is_past() => "down earlier",
+                Subject::Agent(_) if event.is.condition == Condition::Away => NO_CONTACT,
                 _ => event.is.condition.display_name(&event.subject),
             };
             let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());
@@ -106,7 +109,8 @@ impl Notification {
         }
         let mut parts = Vec::new();
         for (state, names) in &names_by_state {
-            parts.push(format!("{} {state}", text::format_list(names, NAMES_MAX)));
+            let separator = if *state == NO_CONTACT { ": " } else { " " };
+            parts.push(format!("{}{separator}{state}", text::format_list(names, NAMES_MAX)));
         }
         text::escape(&parts.join("; ")).into_owned()
     }
@@ -307,6 +311,7 @@ mod tests {
                 vec![agent("pi", "trouble", "connected", r#""problem":"spool","#)],
                 "pi cannot store results",
             ),
+            (vec![agent("pi", "away", "connected", r#""title":"Mum's","#)], "Mum's: no contact"),
             (vec![agent("pi", "connected", "trouble", "")], "pi works again"),
             (
                 vec![event("agent", ("receiver", "mail"), ("trouble", "good"), "")],

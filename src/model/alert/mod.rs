@@ -256,6 +256,12 @@ impl AlertRule {
         matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
+    /// Returns whether the receiver may keep track of messages by their IDs and order, so that one
+    /// that is no longer true must still be delivered as it is.
+    pub(crate) fn tracks_messages(&self) -> bool {
+        self.has_incidents() || self.form() == Some(&PayloadFormat::Json)
+    }
+
     /// Returns how long to keep resending a recovery message.
     ///
     /// Only Alertmanager needs this. When it restarts, it forgets its alerts but remembers whom it
@@ -371,7 +377,7 @@ pub struct AlertEvent {
     pub text: String,
     /// Each agent's view of the target. Empty if the event is about an agent.
     pub agents: Vec<AgentView>,
-    /// The title of the event's target, if it has one. It must be escaped for display.
+    /// The title of the event's target or site, if it has one. It must be escaped for display.
     pub(crate) title: Option<String>,
     /// Whether the target is [`Condition::Gone`] because it was paused, rather than removed.
     pub(crate) is_paused: bool,

@@ -107,7 +107,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
     StateFile::new(manager.data().join("alerts/chat.json"), "state").save(&kept).unwrap();
     let refused = [
-        "alert chat reaches nobody: gone: all messages are rejected; retrying hourly, and on `alert test`",
+        "alert chat reaches nobody: gone: all messages are rejected; retrying hourly, and on `alert test`; since 00:00 UTC",
     ];
     for (url, expected) in [
         ("http://127.0.0.1:9/gone", &refused[..]),

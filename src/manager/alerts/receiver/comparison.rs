@@ -8,7 +8,8 @@ use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, EventKind, PayloadFormat, Subject, TimedCondition,
+    AlertEvent, AlertRule, Change, Condition, EventKind, Notification, PayloadFormat, Subject,
+    TimedCondition,
 };
 use crate::model::config::Selection;
 use crate::model::{Name, Wall};
@@ -67,6 +68,27 @@ impl Comparison<'_> {
             }
         }
         renewals
+    }
+
+    /// Returns whether `message` says something that is no longer true, or is about a problem that
+    /// has been muted since.
+    pub(super) fn is_overtaken(
+        &self,
+        source: &impl AlertSource,
+        message: &Notification,
+        now: Wall,
+    ) -> bool {
+        let visibility = |target: &Name| self.visibility(source, target);
+        message.events.iter().filter(|event| !event.is_past()).any(|event| match &event.subject {
+            Subject::Coverage(agent) => {
+                let mut incidents = self.state.incidents_in_flight.iter().flatten();
+                incidents.any(|open| open.agent == *agent && open.ended_at(&visibility).is_some())
+            }
+            subject => match self.wanted_condition(source, subject, now) {
+                Some(is) => is.condition != event.is.condition,
+                None => !event.is_recovery() && source.withheld_fact(subject).is_some(),
+            },
+        })
     }
 
     /// Returns the change to report for `subject`, if any.
@@ -305,21 +327,31 @@ impl Comparison<'_> {
             (change.was.condition == change.is.condition, change.is.condition)
         });
         let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
-        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) = differences
-            .into_iter()
-            .partition(|change| self.wants(change.on) || closes_incident(change));
+        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) =
+            differences.into_iter().partition(|change| {
+                let is_moot = change.is.condition == Condition::Gone && self.is_unheard(change);
+                (self.wants(change.on) && !is_moot) || closes_incident(change)
+            });
         // Limit the number of state changes in this message. The rest go into the next one.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event_for(change, self.part)).collect();
         let all_outages = finished_outages.clone();
         finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
-        events.extend(finished_outages);
+        for outage in finished_outages {
+            events.push(source.event_for(outage.change, self.part));
+        }
         for event in &mut events {
+            let has_ended = event.was.condition == Condition::Down && event.is.is_fine();
+            if has_ended && !event.is_past() && self.is_unheard(event) {
+                // This is a recovery if the first message arrived, and the whole story if not.
+                let outage = Change { on: EventKind::Down, ..event.change.clone() };
+                event.text = source.event_for(outage, self.part).text;
+                continue;
+            }
             if let Some(text) = texts.get(&event.subject) {
                 event.text.clone_from(text);
             }
-
             for detail in source.site_details(event, self.part) {
                 event.text += &format!("; {detail}");
             }
@@ -354,6 +386,12 @@ impl Comparison<'_> {
             .unwrap_or(outage);
         let knows_outage = notified.condition == Condition::Down && !notified.unsure;
         !knows_outage || notified.at < last.began()
+    }
+
+    /// Returns whether the problem that `change` ends may be news to the person who reads it.
+    fn is_unheard(&self, change: &Change) -> bool {
+        let notified = self.state.notified.get(&change.subject);
+        !self.rule.tracks_messages() && notified.is_some_and(|notified| notified.unheard)
     }
 
     fn wants(&self, on: EventKind) -> bool {

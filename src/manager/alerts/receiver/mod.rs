@@ -4,9 +4,10 @@
 //! sent, and each message is the difference between that and the current state. A restart or a long
 //! delivery failure therefore produces neither duplicates nor a flood of stale messages.
 //!
-//! At most one message is in flight. If it cannot be delivered for several minutes, it is replaced
-//! by one with the current state. The old message may have arrived despite the error, so the new
-//! one repeats the problems that persist and reports the end of those that don't.
+//! At most one message is in flight. If it is overtaken by events while it waits for a retry, or
+//! cannot be delivered for several minutes, it is replaced by one with the current state. The old
+//! message may have arrived despite the error, so the new one repeats the problems that persist and
+//! reports the end of those that don't.
 //!
 //! Comparing states would miss an outage that began and ended between two messages. Finished
 //! outages therefore have sequence numbers, and each message lists those that the receiver has not
@@ -53,6 +54,9 @@ const BURST_WAIT: Duration = Duration::from_secs(80);
 /// How long a site's problem waits at least, unless `group_wait` is shorter. That is enough for an
 /// agent to replace a dead connection, and for other sites that fail with it to be noticed.
 const SITE_WAIT_MIN: Duration = Duration::from_secs(5);
+/// The time per event between the messages to a service that limits their size. PagerDuty accepts
+/// 120 events a minute.
+const EVENT_INTERVAL: Duration = Duration::from_millis(500);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The progress of the message in [`ReceiverState::in_flight`].
@@ -85,6 +89,8 @@ pub struct Receiver {
     /// When the last large message (one with at least [`BURST_MIN`] events) was created.
     burst_at: Option<Wall>,
     delivery: Delivery,
+    /// Whether the message in flight was no longer true when the state was last observed.
+    is_overtaken: bool,
     /// Whether deliveries are being rejected for a reason that is unlikely to go away by itself,
     /// such as a bad address. If so, the other receivers are notified of the failure.
     is_rejecting: bool,
@@ -174,8 +180,8 @@ impl Receiver {
     /// Compares the current state with the state that was last reported to the receiver. Once
     /// `group_wait` has passed, creates a message that reports the differences, along with any
     /// outages that ended before they could be reported. Does nothing while the receiver is
-    /// disabled or a message is in flight, except that a message that is too old to be retried is
-    /// abandoned and replaced.
+    /// disabled or a message is in flight, except that an outdated message is abandoned and
+    /// replaced.
     pub fn observe(
         &mut self,
         source: &impl AlertSource,
@@ -186,10 +192,17 @@ impl Receiver {
         if self.disabled.is_some() {
             return;
         }
+        let replaceable = self.state.in_flight.as_ref().filter(|_| !self.rule.tracks_messages());
+        self.is_overtaken =
+            replaceable.is_some_and(|message| self.comparison().is_overtaken(source, message, now));
         if self.is_outdated(now) {
             self.state.give_up(&self.rule);
             self.delivery = Delivery::Idle;
+            self.is_overtaken = false;
             self.save_at = Some(now);
+            // The changes of the old message have waited already.
+            self.waiting_since = Some(now.before(self.rule.group_wait));
+            self.burst_at = None;
         }
         if self.delivery != Delivery::Idle {
             return;
@@ -312,6 +325,11 @@ impl Receiver {
         self.save_at = Some(now);
         // Start the next `group_wait` period now, so that it overlaps with this delivery.
         self.waiting_since = Some(now);
+        if message.events.len() >= self.rule.events_max() {
+            // The changes that did not fit have waited already, and only the rate limit delays them.
+            let pause = EVENT_INTERVAL * self.rule.events_max() as u32;
+            self.waiting_since = Some(now.after(pause).before(self.rule.group_wait));
+        }
         let incidents = self.state.incidents_after(&message.events, review);
         self.state.put_in_flight(message, last_outage_no, incidents);
         self.delivery = Delivery::Waiting { until: now };
@@ -440,7 +458,7 @@ impl Receiver {
     }
 
     /// Returns whether the message in flight must be abandoned instead of being sent, because it is
-    /// too old or because the quiet hours have begun.
+    /// overtaken or too old, or because the quiet hours have begun.
     fn is_outdated(&self, now: Wall) -> bool {
         let Delivery::Waiting { until } = self.delivery else { return false };
         let Some(message) = self.state.in_flight.as_ref().filter(|_| until <= now) else {
@@ -448,7 +466,8 @@ impl Receiver {
         };
         let is_held = self.quiet_until(now).is_some()
             && !message.events.iter().all(|event| self.ignores_quiet_hours(event));
-        is_held || Duration::from_millis(message.at.0.abs_diff(now.0)) >= MESSAGE_LIFETIME
+        let age = Duration::from_millis(message.at.0.abs_diff(now.0));
+        is_held || self.is_overtaken || age >= MESSAGE_LIFETIME
     }
 
     /// Returns whether the receiver is subscribed to events about `subject`.

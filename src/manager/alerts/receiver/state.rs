@@ -30,6 +30,8 @@ pub struct Notified {
     /// Whether a message was abandoned without confirmation, so that the receiver may or may not
     /// have seen it.
     pub(super) unsure: bool,
+    /// Whether no message about the problem is known to have arrived.
+    pub(super) unheard: bool,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
     thread: Option<u64>,
@@ -85,11 +87,11 @@ pub struct ReceiverState {
     pub(crate) opened: Option<BTreeMap<Subject, Opened>>,
 }
 
-object_fields!(Notified: condition, since, at, unsure or false, thread);
+object_fields!(Notified: condition, since, at, unsure or false, unheard or false, thread);
 
 impl Notified {
     pub(super) fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
-        Notified { condition, since, at, unsure: false, thread: None }
+        Notified { condition, since, at, unsure: false, unheard: false, thread: None }
     }
 
     pub(super) fn timed(self) -> TimedCondition {
@@ -157,6 +159,12 @@ impl ReceiverState {
     /// and the one in this message.
     pub(super) fn give_up(&mut self, rule: &AlertRule) {
         let Some(message) = self.in_flight.take() else { return };
+        for incident in self.incidents_in_flight.take().into_iter().flatten() {
+            let incidents = self.incidents.get_or_insert_default();
+            if !incidents.contains(&incident) {
+                incidents.push(incident);
+            }
+        }
         for (subject, reported) in self.reported(rule, &message) {
             if reported.condition != self.reported_condition(&subject) {
                 let previous = self.notified.get(&subject).copied();
@@ -165,7 +173,8 @@ impl ReceiverState {
                 let worse = previous
                     .filter(|previous| previous.condition < reported.condition)
                     .unwrap_or(reported);
-                self.notified.insert(subject, Notified { unsure: true, ..worse });
+                let unheard = previous.is_none_or(|previous| previous.unheard);
+                self.notified.insert(subject, Notified { unsure: true, unheard, ..worse });
             }
         }
     }

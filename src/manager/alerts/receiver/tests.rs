@@ -79,6 +79,10 @@ impl AlertSource for World {
         fact.filter(|_| !self.muted.contains(subject))
     }
 
+    fn withheld_fact(&self, subject: &Subject) -> Option<TimedCondition> {
+        *self.facts.get(subject)?
+    }
+
     fn is_responding(&self, subject: &Subject) -> bool {
         self.answering.contains(subject)
     }
@@ -114,8 +118,8 @@ impl AlertSource for World {
     }
 
     fn event(&self, change: Change) -> AlertEvent {
-        let text = "as it is".to_string();
-        AlertEvent::new(change, text)
+        let text = if change.is_past() { "as it was" } else { "as it is" };
+        AlertEvent::new(change, text.to_string())
     }
 }
 
@@ -668,6 +672,44 @@ fn messages_that_may_have_arrived_are_repeated_or_corrected() {
     );
 }
 
+/// Returns a rule for a receiver that people read.
+fn chat() -> AlertRule {
+    let url = "http://127.0.0.1:9/".parse().unwrap();
+    AlertRule { way: DeliveryMethod::Webhook { url, body: PayloadFormat::Ntfy }, ..waiting(10) }
+}
+
+#[test]
+fn an_overtaken_message_is_replaced_at_its_next_attempt() {
+    let script = "0 away:\n1 db down:\n1 web down:\n25 db up:\n26 back:\n31:";
+    let play = self::play(chat(), &format!("{script}\n32: web down<up, db up<down 24s\n999:"));
+    let texts: Vec<&str> = play.tries[3].1.events.iter().map(|event| &*event.text).collect();
+    assert_eq!(texts, ["as it is", "as it was"]);
+    // A receiver that tracks events gets both messages, and the first keeps its ID.
+    let expected = "32: db down<up, web down<up\n33: db up<down 24s\n999:";
+    let tries = self::play(waiting(10), &format!("{script}\n{expected}")).tries;
+    assert_eq!(tries[0].1, tries[3].1);
+}
+
+#[test]
+fn a_message_that_is_still_true_keeps_its_id() {
+    let script = "0 away:\n1 db down:\n15 web down:\n26 back:\n40: db down<up; web down<up";
+    let tries = play(chat(), script).tries;
+    assert_eq!(tries[0].1, tries[3].1);
+}
+
+#[test]
+fn an_overtaken_message_that_did_arrive_is_followed_by_its_recovery() {
+    play(chat(), "0 deaf:\n1 db down:\n13 db up: db down<up\n13 back:\n999: db up<down 12s");
+}
+
+#[test]
+fn a_target_that_is_muted_and_removed_before_its_alert_arrives_is_never_mentioned() {
+    let unheard = "0 away:\n1 db down:\n20 db muted:\n21 back:\n100 db gone:\n999:";
+    play(chat(), unheard);
+    let heard = "1 db down:\n20 away: db down<up\n30 db gone:\n900 back:\n1500: db gone<down 29s";
+    play(chat(), heard);
+}
+
 #[test]
 fn a_failed_save_is_retried_without_delaying_the_message() {
     let mut receiver = Receiver::new(rule(), Selection::default(), ReceiverState::default());
@@ -726,11 +768,13 @@ fn a_receiver_that_asks_for_a_pause_gets_it() {
 fn pagerduty_gets_many_problems_in_several_messages() {
     let body = PayloadFormat::PagerDuty;
     let way = DeliveryMethod::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
-    let mut play = Play::new(AlertRule { way, ..rule() });
+    let mut play = Play::new(AlertRule { way, ..waiting(30) });
     (0..45).for_each(|no| play.change(&format!("t{no} down")));
     play.until(100);
-    let counts: Vec<usize> = play.tries.iter().map(|(_, message)| message.events.len()).collect();
-    assert_eq!(counts, [20, 20, 5]);
+    play.change("db down");
+    play.until(200);
+    let tries = play.tries.iter().map(|(second, message)| (*second, message.events.len()));
+    assert_eq!(tries.collect::<Vec<_>>(), [(31, 20), (41, 20), (51, 5), (131, 1)]);
 }
 
 #[test]

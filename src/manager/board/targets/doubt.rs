@@ -59,21 +59,42 @@ impl Evidence<'_> {
             && self.rows.all().any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns whether older results for the target may still arrive. This is the case while one of
-    /// its agents is delivering a backlog. It is also the case shortly after an agent connects,
-    /// because the target's other agents may be about to connect with backlogs of their own.
+    /// Returns whether older results for the target or its dependencies may still arrive. This is
+    /// the case while one of their agents is delivering a backlog. It is also the case shortly after
+    /// one connects, if another has delivered nothing yet and may be about to.
     pub(super) fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
-        let mut agents = self
-            .rows
-            .layout()
-            .rows_of(target)
-            .map(|row| &self.agents[self.rows.layout().agents[row]]);
-        agents.any(|agent| match &agent.link {
-            Some(link) if link.connected => {
-                agent.awaited_record.is_some() || now.since(link.since) < OTHERS_WITHIN
+        let layout = self.rows.layout();
+        let mut is_any_missing = false;
+        let mut has_new_connection = false;
+        for row in layout.parents(target).chain([target]).flat_map(|of| layout.rows_of(of)) {
+            let agent = &self.agents[layout.agents[row]];
+            is_any_missing |= !agent.has_delivered;
+            if let Some(link) = agent.connected_link() {
+                if agent.awaited_record.is_some() {
+                    return true;
+                }
+                has_new_connection |= now.since(link.since) < OTHERS_WITHIN;
             }
-            _ => false,
-        })
+        }
+        is_any_missing && has_new_connection
+    }
+
+    /// Returns the target's outages, and the period for which results are still to come.
+    pub(super) fn possible_outages(&self, target: TargetNo) -> Vec<Span> {
+        let layout = self.rows.layout();
+        let mut complete_until = Wall::LAST;
+        for row in layout.rows_of(target) {
+            // The timeline doesn't show any part of a backlog until all of it has arrived.
+            if self.agents[layout.agents[row]].awaited_record.is_some() {
+                return vec![Span::ALL];
+            }
+            if self.rows[row].usable_at > Wall(0) {
+                complete_until = complete_until.min(self.rows[row].usable_at);
+            }
+        }
+        let mut periods = self.rows.timelines().target(target).outages();
+        periods.push(Span { from: complete_until, until: Wall::LAST });
+        periods
     }
 
     /// Returns whether an agent has yet to send its first report on the target, on one of its

@@ -43,12 +43,13 @@ pub(in crate::manager::board) struct LiveTarget {
     held_since: Option<Wall>,
     pub(super) outages: FinishedOutages,
     pub(super) gaps: Gaps,
-    /// Whether the target is still awaiting its first evaluation since the fleet was loaded.
+    /// The periods in which the target had, or could still turn out to have, an outage before the
+    /// latest edit. `None` once it has been evaluated since.
     ///
-    /// Past outages found in that evaluation trigger no notification, because they may be spurious.
-    /// For example, once an agent is removed, its successful results no longer count, so the target
-    /// can appear to have been down.
-    pub(super) is_new: bool,
+    /// Any other past outage that this evaluation finds triggers no notification, because it may be
+    /// spurious. For example, once an agent is removed, its successful results no longer count, so
+    /// the target can appear to have been down.
+    pub(super) before_edit: Option<Vec<Span>>,
     /// The time of the target's entry in the queue of timers.
     pub(super) timer_at: Option<Wall>,
 }
@@ -77,7 +78,10 @@ pub(in crate::manager::board) struct Evaluation {
 
 impl LiveTarget {
     pub(super) fn new(name: Name, previous: Option<LiveTarget>) -> LiveTarget {
-        LiveTarget { name, is_new: true, ..previous.unwrap_or_default() }
+        match previous {
+            Some(previous) => LiveTarget { name, ..previous },
+            None => LiveTarget { name, before_edit: Some(Vec::new()), ..LiveTarget::default() },
+        }
     }
 
     /// Compares the target's timeline with what has been announced. `last_outage_no` is advanced
@@ -110,7 +114,7 @@ impl LiveTarget {
         for outage in certain {
             changes.extend(self.record_outage(target, outage, round, last_outage_no));
         }
-        self.is_new = false;
+        self.before_edit = None;
         changes.extend(self.announce_previous_recovery(timeline, now));
 
         let condition = self.condition(timeline, now);
@@ -288,10 +292,14 @@ impl LiveTarget {
     }
 
     /// Returns whether notifications about `outage` should be suppressed. That is the case if the
-    /// target was flapping just before the outage, or if the target is being evaluated for the
-    /// first time since the fleet was loaded ([`LiveTarget::is_new`]).
+    /// target was flapping just before the outage, or if an edit has revealed the outage
+    /// ([`LiveTarget::before_edit`]).
     fn is_suppressed(&self, timeline: &Timeline, outage: &Span) -> bool {
-        self.is_new || timeline.flapped_before(outage.from)
+        let is_revealed = self
+            .before_edit
+            .as_ref()
+            .is_some_and(|periods| periods.iter().all(|period| period.overlap(*outage).is_none()));
+        is_revealed || timeline.flapped_before(outage.from)
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. A muted or

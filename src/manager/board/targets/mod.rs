@@ -58,6 +58,14 @@ impl Targets {
         Targets { last_outage_no, ..Targets::default() }
     }
 
+    /// Records which outages each target has before an edit, to tell them from those that the edit
+    /// reveals. The timelines of `evidence` must be up to date.
+    pub fn prepare_for_edit(&mut self, evidence: Evidence<'_>) {
+        for (index, target) in self.all().zip(&mut self.targets) {
+            target.before_edit.get_or_insert_with(|| evidence.possible_outages(index));
+        }
+    }
+
     /// Rebuilds the list for the targets of `rows`, keeping the state of those that remain. `rename`
     /// gives each target's name in the new fleet.
     pub fn set_fleet(&mut self, rows: &Rows, rename: impl Fn(&Name) -> Name) {
@@ -95,7 +103,7 @@ impl Targets {
         // The saved state lists the outages that were already recorded, so any other outage was
         // missed during the restart and still needs a notification.
         for target in &mut self.targets {
-            target.is_new = false;
+            target.before_edit = None;
         }
         for TargetState { target, condition, since } in &saved.targets {
             if let Some(target) = rows.layout().target_index(&rename(target)) {

@@ -10,12 +10,12 @@ use crate::base::text::{format_list, with_cause};
 use crate::manager::board::agents::MAX_LISTED_NAMES;
 use crate::manager::board::announced::Announced;
 use crate::manager::board::rows::{LiveRow, Rows, latest_failure};
+use crate::manager::board::titles::Names;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
-use crate::model::config::Selection;
 
 /// How long agents must disagree about whether a target is up before a partial outage is announced.
 pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
@@ -99,16 +99,16 @@ impl PartialOutage {
 pub(in crate::manager::board) fn describe_partial_outage(
     rows: &Rows,
     target: TargetNo,
-    audience: &Selection,
+    names: Names<'_>,
 ) -> String {
     let failing = rows.agreeing(target, Condition::Down);
     if !failing.is_empty() {
         let cause = latest_failure(&failing).map_or("", |last| &last.text);
-        return with_cause(&format!("not from {}", agent_names(&failing, audience)), cause);
+        return with_cause(&format!("not from {}", agent_names(&failing, names)), cause);
     }
     format!(
         "with a different certificate from {}",
-        agent_names(&rows_with_other_certificate(rows, target), audience)
+        agent_names(&rows_with_other_certificate(rows, target), names)
     )
 }
 
@@ -147,7 +147,6 @@ fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
     row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }
 
-fn agent_names(rows: &[&LiveRow], audience: &Selection) -> String {
-    let names = audience.list_agents(rows.iter().map(|row| &row.agent));
-    format_list(&names, MAX_LISTED_NAMES)
+fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {
+    format_list(&names.sites(rows.iter().map(|row| &row.agent)), MAX_LISTED_NAMES)
 }

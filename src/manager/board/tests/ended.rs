@@ -60,16 +60,13 @@ impl Play {
 fn an_outage_known_only_from_a_backlog_is_noted_once() {
     let mut play = Play::new(&["a"], &["web"], MAJORITY);
     play.catches_up("a", 300, "+ x x x + +");
-    // The board waits for 60s, as other agents may connect, too.
-    assert_eq!(play.ended(359), [""; 0]);
-    assert_eq!(play.ended(360), ["web 10-40"]);
+    assert_eq!(play.ended(301), ["web 10-40"]);
     let text = "web was down from 1970-01-12 13:46:50 to 13:47:20 UTC (30s)";
     assert_eq!(play.announced(), [text]);
     let days = change_text::describe_change(
         &play.board,
         &Change::outage(name("web"), at(10), at(40_000)),
-        &Selection::default(),
-        &Titles::default(),
+        Names { audience: &Selection::default(), titles: None },
         at(40_000),
     );
     assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h6m30s)");
@@ -141,6 +138,30 @@ fn the_backlog_of_another_agent_can_disprove_an_outage() {
         play.catches_up("b", 340, b);
         assert_eq!(play.ended(400), expected, "{b}");
     }
+}
+
+#[test]
+fn an_outage_waits_a_minute_for_a_missing_agent_and_survives_edits() {
+    let mut play = Play::new(&["a", "b"], &["db", "web"], MAJORITY);
+    play.link("b", 5, false);
+    play.catches_up("a", 300, "++ +x +x +x ++ ++");
+    play.fleet.targets[0].title = Some("Database".to_string());
+    play.show(310);
+    play.show(310);
+    assert_eq!(play.ended(359), [""; 0]);
+    assert_eq!(play.ended(360), ["web 10-40"]);
+}
+
+#[test]
+fn an_edit_hides_the_outages_that_it_reveals_but_none_that_arrive_with_it() {
+    let mut play = Play::new(&["a", "b"], &["web"], MAJORITY);
+    play.at_once(0, "a", "+xxx++");
+    play.at_once(0, "b", "++++++");
+    assert_eq!(play.ended(50), [""; 0]);
+    play.fleet.agents.pop();
+    play.show(51);
+    play.at_once(60, "a", "+xxx++");
+    assert_eq!(play.ended(110), ["web 70-100"]);
 }
 
 #[test]

@@ -183,7 +183,7 @@ fn alerts_use_titles_but_only_within_their_audience() {
     play.rows(10, "a", "++ x+ x+ x+");
     let message = play.message(&mut receiver, 41).unwrap();
     assert_eq!(message.subject(), "Kasse <Süd> down");
-    assert_eq!(message.text(), "Kasse <Süd> down from a: connect: timed out");
+    assert_eq!(message.text(), "Kasse <Süd> down from a: connect: timed out; since 13:47 UTC");
     assert!(message.json().contains(r#""target":"db""#));
     assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
 

@@ -67,9 +67,13 @@ impl Scene {
         self.play.board.record(&name(agent), E, &record, |at| at, at(second));
     }
 
-    /// Returns the events since the previous call, each after its second.
+    /// Returns the events since the previous call, each after its second and without its time.
     fn told(&mut self) -> Vec<String> {
-        self.told.drain(..).map(|(second, event)| format!("{second} {}", event.text)).collect()
+        let without_time = |(second, event): (u64, AlertEvent)| {
+            let timed = event.text.rsplit_once("; ").filter(|(_, time)| time.ends_with(" UTC"));
+            format!("{second} {}", timed.map_or(&*event.text, |(text, _)| text))
+        };
+        self.told.drain(..).map(without_time).collect()
     }
 
     /// Restarts the manager from what it has saved.
@@ -164,7 +168,7 @@ fn a_failing_target_without_a_quorum_is_reported_although_an_agent_is_known_to_b
     scene.run(0..100, &[("a", "+"), ("b", "+")]);
     scene.play.link("b", 100, false);
     scene.run(100..200, &[("a", "+")]);
-    assert_eq!(scene.told(), ["130 agent b away: closed; the other site is fine"]);
+    assert_eq!(scene.told(), ["130 no contact with agent b: closed; the other site is fine"]);
     scene.run(200..400, &[("a", "x")]);
     let cause = "its probes fail, but too few agents report to meet down_when";
     assert_eq!(scene.told(), [format!("250 agent a cannot check web: {cause}")]);
