@@ -91,7 +91,7 @@ fn echoes(count: usize) -> Demand {
     Demand { extra_echoes: u8::try_from(count - 1).unwrap_or(u8::MAX), body_kib: 0 }
 }
 
-/// Removes and returns the oldest echo request whose `ping` process has exited, together with its
+/// Removes and returns the oldest echo request that has an outcome, together with that
 /// outcome.
 fn take_finished(
     pending: &mut Vec<PendingEcho>,

@@ -149,6 +149,7 @@ case $* in
 *127.0.0.5) printf 'From 127.0.0.1 icmp_seq=1 Redirect Host\n1 packets transmitted, 0 received' ;;
 -n*127.0.0.6) echo "ping: Unknown option 'n'" >&2 && exit 1 ;;
 *127.0.0.6) echo "64 bytes from 127.0.0.6: icmp_seq=1 ttl=64 time=2 ms" ;;
+*127.0.0.7) echo "36 bytes from 127.0.0.1: Time to live exceeded" && exec /bin/sleep 600 ;;
 --version) echo "toybox 0.8.9" ;;
 *) exec /bin/sleep 600 ;;
 esac
@@ -161,6 +162,7 @@ esac
     probe(http, "ping://localhost").has(UP).has("\nprobe_duration_seconds 0.00025\n");
     probe(http, "ping://127.0.0.5").has(UP).has("\nprobe_duration_seconds 0.0005\n");
     probe(http, "ping://127.0.0.6").has(UP);
+    probe(http, "ping://127.0.0.7").has(&reason("unreachable"));
     probe(http, "ping://127.0.0.2").has(&reason("timeout"));
     probe(http, "ping://127.0.0.3").has(&reason("local"));
     probe(http, "ping://127.0.0.4&module=quick").has(&reason("timeout"));

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Once};
 
 use super::{Prober, SLEEP_MAX, lock};
+use crate::model::line::HOPS_MAX;
 use crate::net::listen;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
 use crate::probe::path::{HopPing, HopReply, Route};
@@ -90,18 +91,13 @@ impl Prober {
     }
 }
 
-/// Runs the system's `ping` program and waits for the outcome.
+/// Runs the system's `ping` or `traceroute` and waits for the outcome. A ping whose reply this host
+/// has no way to see is [`HopReply::Unusable`], never lost.
 fn send(ping: &HopPing) -> HopReply {
-    if ping.starts_trace() {
-        if let Err(PingError::Unusable(text)) = ping::check_ttl_support() {
-            static LOGGED: Once = Once::new();
-            LOGGED.call_once(|| log::line(format_args!("cannot trace paths: {text}")));
-            return HopReply::Unusable;
-        }
-    }
     let request =
         EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
-    match ping::echo(request) {
+    let is_for_router = u64::from(ping.ttl) <= HOPS_MAX;
+    match if is_for_router { ping::find_router(request) } else { ping::echo(request) } {
         Ok(EchoOutcome::TimeExceeded(router)) => HopReply::TimeExceeded(router),
         // Treat "unreachable" as a router's reply only if it came from another host. This host
         // generates the error itself if the gateway doesn't answer ARP requests.
@@ -113,6 +109,12 @@ fn send(ping: &HopPing) -> HopReply {
         Ok(EchoOutcome::Unreachable { .. } | EchoOutcome::Lost) => HopReply::Lost,
         Ok(EchoOutcome::Reply(round_trip)) => HopReply::Echo(round_trip),
         Err(PingError::Exhausted(_)) => HopReply::NotSent,
-        Err(PingError::Unusable(_)) => HopReply::Unusable,
+        Err(PingError::Unusable(text)) => {
+            static LOGGED: Once = Once::new();
+            if ping.starts_trace() {
+                LOGGED.call_once(|| log::line(format_args!("cannot trace paths: {text}")));
+            }
+            HopReply::Unusable
+        }
     }
 }

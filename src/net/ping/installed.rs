@@ -1,16 +1,15 @@
 //! Finds out which implementation of `ping` this host has, and what it can do.
 //!
-//! Most systems have only one. Linux has four, and iputils is assumed until a `ping` fails, so a
-//! host that has it never runs an extra process.
+//! Most systems have only one. Linux has four, and iputils is assumed until a `ping` fails or a
+//! router has to be found.
 
 use std::env::consts::OS;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Mutex;
 use std::time::Duration;
 
 use super::PingError;
 use super::output::Output;
-use super::process::Process;
 use super::variants::Variant;
 use crate::sys::threads::lock;
 
@@ -29,28 +28,27 @@ pub(super) fn last_known() -> &'static str {
 /// Asks the program which implementation it is, and remembers the answer.
 pub(super) fn identify() -> Result<&'static str, PingError> {
     if IS_LINUX {
-        if let Some(output) = run(&["--version"])? {
-            *lock(&LAST_KNOWN) = name_from_version(&(output.stdout + &output.stderr));
-        }
+        let output = run(&["--version"])?;
+        *lock(&LAST_KNOWN) = name_from_version(&(output.stdout + &output.stderr));
     }
     Ok(last_known())
 }
 
-/// Checks that `ping` can report the router at which a request's TTL expired. This runs the program
-/// once or twice.
+/// Checks that `ping` can report the router at which the TTL of a request to `addr` expired. This
+/// runs the program once or twice.
 ///
 /// # Errors
 ///
 /// [`PingError::Unusable`] if such requests would only be reported as lost, or `ping` is missing.
-pub(crate) fn check_ttl_support() -> Result<(), PingError> {
-    let problem = match identify()? {
-        "busybox" => "BusyBox's ping does not show replies from routers; install iputils-ping",
-        "toybox" => "toybox's ping does not show replies from routers; install iputils-ping",
-        "inetutils" if !inetutils_has_raw_socket()? => {
-            "the ping of inetutils does not show replies from routers without CAP_NET_RAW; grant \
-             it, or install iputils-ping"
-        }
-        _ => return Ok(()),
+pub(super) fn check_ttl_support(addr: IpAddr) -> Result<(), PingError> {
+    let name = identify()?;
+    let problem = if !Variant::of(name, addr).shows_routers {
+        "this ping does not show replies from routers; install iputils-ping"
+    } else if name == "inetutils" && !inetutils_has_raw_socket()? {
+        "the ping of inetutils does not show replies from routers without CAP_NET_RAW; grant it, \
+         or install iputils-ping"
+    } else {
+        return Ok(());
     };
     Err(PingError::Unusable(problem.to_string()))
 }
@@ -59,14 +57,14 @@ pub(crate) fn check_ttl_support() -> Result<(), PingError> {
 /// That socket can't send timestamp requests either, which shows the difference.
 fn inetutils_has_raw_socket() -> Result<bool, PingError> {
     let output = run(&["-n", "-c", "1", "-W", "1", "--timestamp", "127.0.0.1"])?;
-    Ok(output.is_none_or(|output| output.stderr.is_empty()))
+    Ok(output.stderr.is_empty())
 }
 
-/// Runs `ping`, and returns its output unless it takes too long.
-fn run(arguments: &[&str]) -> Result<Option<Output>, PingError> {
+/// Runs `ping`, and returns its output.
+fn run(arguments: &[&str]) -> Result<Output, PingError> {
     let variant = Variant::of(last_known(), Ipv4Addr::LOCALHOST.into());
     let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
-    Process::start(variant, &arguments)?.wait(RUN_TIMEOUT)
+    variant.start(&arguments)?.wait(RUN_TIMEOUT)
 }
 
 /// Recognizes what `ping --version` prints. iputils and BusyBox reject that option, and so do small

@@ -2,25 +2,27 @@
 //! ICMP sockets.
 //!
 //! Each invocation sends one echo request. The destination is passed as an IP address, never as a
-//! host name, so no text from a configuration reaches the command line.
+//! host name, so no text from a configuration reaches the command line. The program is stopped as
+//! soon as it has printed the answer, because some implementations linger after an ICMP error.
 
 mod installed;
 mod output;
 mod process;
+mod routers;
 mod variants;
 
 use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::model::Mono;
 use crate::sys::{child_process, clock};
-pub(crate) use installed::check_ttl_support;
+use output::Status;
 use process::Process;
+pub(crate) use routers::find_router;
 use variants::Variant;
 
-/// How long to wait beyond the timeout for the program to exit by itself. On the BSDs it prints an
-/// ICMP error immediately, but its output can be read only after it has exited.
+/// How long to wait beyond the timeout for the program, whose own timeout begins only once it has
+/// started.
 const EXIT_GRACE: Duration = Duration::from_secs(1);
 
 /// One echo request.
@@ -40,10 +42,11 @@ pub(crate) struct EchoRequest {
 /// The outcome of an echo request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum EchoOutcome {
-    /// The destination replied. Contains the round-trip time that `ping` printed.
+    /// The destination replied. Contains the round-trip time that `ping` printed or, if the reply
+    /// was too damaged for that, the time until it was read.
     Reply(Duration),
     /// The request's TTL expired at the router with this address. Some implementations of `ping`
-    /// report such requests as lost instead; see [`check_ttl_support`].
+    /// report such requests as lost instead; see [`find_router`].
     TimeExceeded(IpAddr),
     /// This host or a router could not deliver the request, or another host answered it.
     Unreachable {
@@ -83,8 +86,8 @@ pub(crate) struct Ping {
     deadline: Mono,
     variant: &'static Variant,
     process: Process,
-    /// The outcome of a request that is being repeated after an ICMP redirect.
-    repeated: Option<Arc<OnceLock<EchoOutcome>>>,
+    /// Whether the request has been repeated after an ICMP redirect.
+    is_repeated: bool,
 }
 
 impl Ping {
@@ -99,8 +102,8 @@ impl Ping {
         let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
         let deadline = clock::mono().after(request.timeout);
         let variant = Variant::of(installed::last_known(), request.addr);
-        let process = Process::start(variant, &variant.arguments(request, scope_id))?;
-        Ok(Ping { request, scope_id, deadline, variant, process, repeated: None })
+        let process = variant.start(&variant.arguments(request, scope_id))?;
+        Ok(Ping { request, scope_id, deadline, variant, process, is_repeated: false })
     }
 
     /// Returns the outcome, or `None` if the request is still waiting for a reply. There is an
@@ -114,11 +117,9 @@ impl Ping {
     }
 
     fn advance(&mut self) -> Result<Option<EchoOutcome>, PingError> {
-        if let Some(outcome) = &self.repeated {
-            return Ok(outcome.get().cloned());
-        }
-        let Some(output) = self.process.poll()? else { return Ok(None) };
+        let output = self.process.poll()?;
         match (self.variant.parse)(&output, self.request.addr) {
+            Ok(EchoOutcome::Lost) if output.status == Status::Running => {}
             Ok(EchoOutcome::Lost) if self.ended_early(&output.stdout) => self.repeat()?,
             Ok(outcome) => return Ok(Some(outcome)),
             Err(text) => {
@@ -128,7 +129,7 @@ impl Ping {
                     return Err(PingError::Unusable(text));
                 }
                 let arguments = variant.arguments(self.remaining_request(), self.scope_id);
-                self.process = Process::start(variant, &arguments)?;
+                self.process = variant.start(&arguments)?;
                 self.variant = variant;
             }
         }
@@ -139,6 +140,7 @@ impl Ping {
     /// exited while the reply could still arrive.
     fn ended_early(&self, stdout: &str) -> bool {
         self.variant.counts_redirects
+            && !self.is_repeated
             && output::has_icmp_message(stdout)
             && clock::mono() < self.deadline
     }
@@ -147,8 +149,8 @@ impl Ping {
     /// first request doesn't count, since nobody was listening for its reply.
     fn repeat(&mut self) -> Result<(), PingError> {
         let arguments = self.variant.lasting_arguments(self.remaining_request(), self.scope_id);
-        self.process = Process::start(self.variant, &arguments)?;
-        self.repeated = Some(self.process.watch(self.request.addr)?);
+        self.process = self.variant.start(&arguments)?;
+        self.is_repeated = true;
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Parses the output of `ping` for a single echo request.
+//! Parses the output of `ping` or `traceroute` for a single request.
 //!
 //! The exit code alone is not enough. BusyBox exits with 1 both for a dead host and for a lack of
 //! permission, and Windows exits with 0 if a router reports that the host is unreachable. A request
@@ -14,26 +14,86 @@ use crate::base::text::{escape, truncate};
 /// hint.
 const MESSAGE_BYTES_MAX: usize = 100;
 
-/// The output of a `ping` process that has exited.
+/// How much longer than the program has run a printed round-trip time may be. A longer one comes
+/// from a timestamp that was altered in the reply.
+const ROUND_TRIP_EXCESS_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Status {
+    Running,
+    Exited(i32),
+    Killed,
+}
+
+/// What a program has printed so far.
 pub(super) struct Output {
     pub(super) stdout: String,
     pub(super) stderr: String,
-    /// The exit code, or `None` if the process was killed by a signal.
-    pub(super) exit_code: Option<i32>,
+    pub(super) status: Status,
+    /// The time since the program was started.
+    pub(super) elapsed: Duration,
 }
 
-/// Parses the output of `ping` on Linux, macOS and the BSDs in the C locale.
+impl Output {
+    /// Returns the round-trip time at the start of `text`. If there is no plausible one, because the
+    /// reply was shortened or altered, the elapsed time is the best estimate.
+    fn round_trip(&self, text: Option<&str>) -> Duration {
+        let printed = text.and_then(parse_millis);
+        printed.filter(|time| *time <= self.elapsed + ROUND_TRIP_EXCESS_MAX).unwrap_or(self.elapsed)
+    }
+}
+
+/// Parses the output of `ping` on Linux, macOS and the BSDs in the C locale. While the program is
+/// running, [`EchoOutcome::Lost`] means that there is no answer yet.
 ///
 /// Fails with a message for the user if this host could not send the request, or if the output is
 /// not recognized.
 pub(super) fn parse_unix(output: &Output, destination: IpAddr) -> Result<EchoOutcome, String> {
-    let outcomes = output.stdout.lines().filter_map(|line| parse_line(line, destination));
-    // The destination's reply takes precedence over what other hosts sent.
-    if let Some(outcome) = outcomes.min_by_key(|outcome| !matches!(outcome, EchoOutcome::Reply(_)))
-    {
+    let mut other = None;
+    for (sender, message) in output.stdout.lines().filter_map(split_sender) {
+        let time = message.split_once("time=").map(|(_, time)| time);
+        if time.is_none() && !message.contains(" ttl=") && !message.contains(" hlim=") {
+            other = other.or(parse_icmp_error(sender, message));
+        } else if sender == destination {
+            return Ok(EchoOutcome::Reply(output.round_trip(time)));
+        } else if output.status != Status::Running {
+            // The destination's own reply could still have followed.
+            other = other.or(Some(foreign_reply(sender)));
+        }
+    }
+    if let Some(outcome) = other {
         return Ok(outcome);
     }
 
+    let was_sent = output.stdout.lines().any(|line| line.starts_with("1 packets transmitted, 0 "));
+    // Treat a reply that arrives after the `-W` timeout as lost. macOS and FreeBSD count it as
+    // received, but don't print it.
+    let was_late = output.stdout.contains("packets out of wait time");
+    explain_silence(output, was_sent || was_late)
+}
+
+/// Parses the output of `traceroute` for one probe of one hop, such as ` 2  10.0.0.1  0.9 ms !H`.
+pub(super) fn parse_traceroute(
+    output: &Output,
+    destination: IpAddr,
+) -> Result<EchoOutcome, String> {
+    let is_hop = |line: &&str| line.trim_start().starts_with(|c: char| c.is_ascii_digit());
+    let line = output.stdout.lines().find(is_hop).unwrap_or_default();
+    let mut words = line.split_whitespace().skip(1);
+    let Some(sender) = words.next().and_then(parse_address) else {
+        return explain_silence(output, line.contains('*'));
+    };
+    if sender == destination {
+        return Ok(EchoOutcome::Reply(output.round_trip(words.next())));
+    }
+    if line.contains('!') {
+        return Ok(reported_by(sender, "unreachable"));
+    }
+    Ok(EchoOutcome::TimeExceeded(sender))
+}
+
+/// Interprets output that shows no reply. `was_sent` is whether it shows that the request was sent.
+fn explain_silence(output: &Output, was_sent: bool) -> Result<EchoOutcome, String> {
     if let Some(cause) = output.stderr.lines().find_map(send_error) {
         let is_local = is_permission_error(cause) || cause.contains("buffer space");
         if is_local {
@@ -41,21 +101,10 @@ pub(super) fn parse_unix(output: &Output, destination: IpAddr) -> Result<EchoOut
         }
         return Ok(EchoOutcome::Unreachable { reason: cause.to_lowercase(), router: None });
     }
-
-    let was_sent = output.stdout.lines().any(|line| line.starts_with("1 packets transmitted, 0 "));
-    // Treat a reply that arrives after the `-W` timeout as lost. macOS and FreeBSD count it as
-    // received, but don't print it.
-    let was_late = output.stdout.contains("packets out of wait time");
-    if was_sent || was_late { Ok(EchoOutcome::Lost) } else { Err(explain_failure(output)) }
-}
-
-/// Returns the outcome that one line of a Unix `ping` reports, if any.
-pub(super) fn parse_line(line: &str, destination: IpAddr) -> Option<EchoOutcome> {
-    let (sender, message) = split_sender(line)?;
-    match message.split_once("time=") {
-        Some((_, time)) => Some(reply_from(sender, destination, parse_millis(time)?)),
-        None => parse_icmp_error(sender, message),
+    if was_sent || output.status == Status::Running {
+        return Ok(EchoOutcome::Lost);
     }
+    Err(explain_failure(output))
 }
 
 /// Returns whether a Unix `ping` has printed an ICMP message of any type.
@@ -63,12 +112,9 @@ pub(super) fn has_icmp_message(stdout: &str) -> bool {
     stdout.lines().any(|line| split_sender(line).is_some())
 }
 
-/// Interprets an echo reply. A reply from another address, such as a router that answers for a
-/// broadcast address, doesn't show that the destination is alive.
-fn reply_from(sender: IpAddr, destination: IpAddr, round_trip: Duration) -> EchoOutcome {
-    if sender == destination {
-        return EchoOutcome::Reply(round_trip);
-    }
+/// Interprets an echo reply from another address, such as a router that answers for a broadcast
+/// address. It doesn't show that the destination is alive.
+fn foreign_reply(sender: IpAddr) -> EchoOutcome {
     let reason = format!("the reply came from another address, {sender}");
     EchoOutcome::Unreachable { reason, router: None }
 }
@@ -110,8 +156,7 @@ fn reported_by(router: IpAddr, message: &str) -> EchoOutcome {
 /// Returns the cause from a line such as `ping: sendto: Network is unreachable`.
 fn send_error(line: &str) -> Option<&str> {
     let (operation, cause) = line.rsplit_once(": ")?;
-    let calls = ["connect", "sendto", "sendmsg", "sending packet"];
-    let is_send = calls.iter().any(|call| operation.ends_with(call));
+    let is_send = operation.contains("connect") || operation.contains("send");
     if is_send { Some(cause) } else { None }
 }
 
@@ -125,22 +170,26 @@ pub(super) fn parse_windows(output: &Output, destination: IpAddr) -> Result<Echo
     let has_statistics = output.stdout.contains('%');
     let mut lines = output.stdout.lines().filter(|line| !line.trim().is_empty());
     let Some(line) = lines.nth(1).filter(|_| has_statistics) else {
-        return Err(explain_failure(output));
+        return explain_silence(output, false);
     };
     let Some(sender) = line.split_whitespace().find_map(parse_address) else {
         return Ok(EchoOutcome::Lost);
     };
 
-    let before_ttl = line.split_once("TTL=").map_or(line, |(before, _)| before);
-    let round_trip = before_ttl.rsplit_once(['=', '<']).and_then(|(_, time)| parse_millis(time));
-    Ok(match round_trip {
-        Some(round_trip) => reply_from(sender, destination, round_trip),
-        // German has "Gültigkeitsdauer" instead of "TTL". The umlaut depends on the code page.
-        None if line.contains("TTL") || line.contains("ltigkeitsdauer") => {
-            EchoOutcome::TimeExceeded(sender)
+    // Only an echo reply has values. Some translations put spaces around their signs.
+    if line.contains(['=', '<']) {
+        if sender != destination {
+            return Ok(foreign_reply(sender));
         }
-        None => reported_by(sender, "unreachable"),
-    })
+        let before_ttl = line.split_once("TTL").map_or(line, |(before, _)| before);
+        let time = before_ttl.rsplit_once(['=', '<']).map(|(_, time)| time.trim_start());
+        return Ok(EchoOutcome::Reply(output.round_trip(time)));
+    }
+    // German has "Gültigkeitsdauer" instead of "TTL". The umlaut depends on the code page.
+    if line.contains("TTL") || line.contains("ltigkeitsdauer") {
+        return Ok(EchoOutcome::TimeExceeded(sender));
+    }
+    Ok(reported_by(sender, "unreachable"))
 }
 
 /// Parses the IP address at the start of `word`. It may be followed by punctuation, a zone such as
@@ -187,7 +236,7 @@ fn explain_failure(output: &Output) -> String {
                 and this host's routes and firewall"
             .to_string();
     }
-    let Some(code) = output.exit_code else {
+    let Status::Exited(code) = output.status else {
         return "ping was killed by a signal; check the service's system call filter".to_string();
     };
     let mut lines = output.stderr.lines().chain(output.stdout.lines());

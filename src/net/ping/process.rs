@@ -1,75 +1,81 @@
-//! Starts the `ping` program, reads its output, and makes sure that it ends.
+//! Starts `ping` or `traceroute`, reads its output as it arrives, and makes sure that it ends.
 
-use std::io::{self, BufRead, BufReader, Read};
-use std::net::IpAddr;
+use std::io::{self, Read};
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::output::{self, Output};
-use super::variants::Variant;
-use super::{EchoOutcome, PingError};
+use super::PingError;
+use super::output::{Output, Status};
 use crate::base::error::tidy_os_message;
+use crate::model::Mono;
 use crate::net::dial::is_exhaustion;
-use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{child_process, clock};
 
 /// The maximum number of bytes that are read from each of the program's output streams.
-const OUTPUT_BYTES_MAX: u64 = 4096;
+const OUTPUT_BYTES_MAX: usize = 4096;
 
-/// A `ping` process. Dropping it kills and reaps the process.
+/// A running program. Dropping it kills and reaps the process.
 pub(super) struct Process {
     child: Child,
+    started: Mono,
+    stdout: Vec<u8>,
+    stderr: Vec<u8>,
 }
 
 impl Process {
-    /// Starts the program from `PATH`. If it is not found there, tries the directory in which it is
+    /// Starts a program from `PATH`. If it is not found there, tries `directory`, in which it is
     /// usually installed.
-    pub(super) fn start(variant: &Variant, arguments: &[String]) -> Result<Process, PingError> {
-        let spawned = match spawn(variant.program, arguments) {
+    pub(super) fn start(
+        program: &str,
+        directory: &str,
+        arguments: &[String],
+    ) -> Result<Process, PingError> {
+        let spawned = match spawn(program, arguments) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                spawn(&format!("{}{}", variant.directory, variant.program), arguments)
+                spawn(&format!("{directory}{program}"), arguments)
             }
             result => result,
         };
         let child = spawned.map_err(|error| explain_spawn_error(&error))?;
-        Ok(Process { child })
+        let mut process =
+            Process { child, started: clock::mono(), stdout: Vec::new(), stderr: Vec::new() };
+        #[cfg(unix)]
+        {
+            let Child { stdout, stderr, .. } = &mut process.child;
+            let result = set_nonblocking(stdout).and_then(|()| set_nonblocking(stderr));
+            result.map_err(|error| explain_spawn_error(&error))?;
+        }
+        Ok(process)
     }
 
-    /// Returns the output, or `None` if the process is still running.
-    pub(super) fn poll(&mut self) -> Result<Option<Output>, PingError> {
-        self.wait(Duration::ZERO)
-    }
-
-    /// Returns the output, or `None` if the process is still running after `timeout`.
-    pub(super) fn wait(&mut self, timeout: Duration) -> Result<Option<Output>, PingError> {
-        let status = child_process::wait(&mut self.child, clock::mono().after(timeout))
-            .map_err(|error| PingError::Unusable(format!("wait for ping: {error}")))?;
-        Ok(status.map(|status| Output {
-            stdout: read_text(self.child.stdout.take()),
-            stderr: read_text(self.child.stderr.take()),
-            exit_code: status.code(),
-        }))
-    }
-
-    /// Reads the output while the process is running, and stores the first outcome that it prints.
-    /// The thread that does so ends with the process at the latest.
-    pub(super) fn watch(
-        &mut self,
-        destination: IpAddr,
-    ) -> Result<Arc<OnceLock<EchoOutcome>>, PingError> {
-        let stdout = self.child.stdout.take().expect("stdout is piped, and is read only once");
-        let cell = Arc::new(OnceLock::new());
-        let shared = Arc::clone(&cell);
-        let read = move || {
-            let lines = BufReader::new(stdout.take(OUTPUT_BYTES_MAX)).lines();
-            let outcome =
-                lines.map_while(Result::ok).find_map(|line| output::parse_line(&line, destination));
-            shared.get_or_init(|| outcome.unwrap_or(EchoOutcome::Lost));
+    /// Returns what the program has printed so far, without waiting.
+    pub(super) fn poll(&mut self) -> Result<Output, PingError> {
+        let status = match self.child.try_wait() {
+            Ok(None) => Status::Running,
+            Ok(Some(status)) => status.code().map_or(Status::Killed, Status::Exited),
+            Err(error) => return Err(PingError::Unusable(format!("wait for ping: {error}"))),
         };
-        match threads::start("ping-output", STACK_BYTES, read) {
-            Ok(_) => Ok(cell),
-            Err(error) => Err(PingError::Exhausted(error.to_string())),
+        // Reading a pipe on Windows blocks until the program exits, but its `ping` never lingers.
+        if cfg!(unix) || status != Status::Running {
+            read_available(self.child.stdout.as_mut(), &mut self.stdout);
+            read_available(self.child.stderr.as_mut(), &mut self.stderr);
+        }
+        Ok(Output {
+            stdout: complete_text(&self.stdout, status),
+            stderr: complete_text(&self.stderr, status),
+            status,
+            elapsed: clock::mono().since(self.started),
+        })
+    }
+
+    /// Returns the output once the program has exited, or as far as it got within `timeout`.
+    pub(super) fn wait(mut self, timeout: Duration) -> Result<Output, PingError> {
+        loop {
+            let output = self.poll()?;
+            if output.status != Status::Running || output.elapsed >= timeout {
+                return Ok(output);
+            }
+            clock::sleep(child_process::poll_interval(output.elapsed));
         }
     }
 }
@@ -90,6 +96,38 @@ fn spawn(path: &str, arguments: &[String]) -> io::Result<Child> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
 }
 
+/// Makes reads from a pipe return at once, which saves a thread for each. The standard library
+/// offers this only for sockets, but the system call works on any descriptor.
+#[cfg(unix)]
+fn set_nonblocking<P>(pipe: &mut Option<P>) -> io::Result<()>
+where
+    P: From<std::os::fd::OwnedFd> + Into<std::os::fd::OwnedFd>,
+{
+    if let Some(descriptor) = pipe.take() {
+        let socket = std::os::unix::net::UnixStream::from(descriptor.into());
+        socket.set_nonblocking(true)?;
+        *pipe = Some(P::from(socket.into()));
+    }
+    Ok(())
+}
+
+fn read_available(pipe: Option<&mut impl Read>, bytes: &mut Vec<u8>) {
+    if let Some(pipe) = pipe {
+        let pipe: &mut dyn Read = pipe;
+        // An error normally means that there is nothing more for now. What was read is kept.
+        let _ = pipe.take((OUTPUT_BYTES_MAX - bytes.len()) as u64).read_to_end(bytes);
+    }
+}
+
+/// Decodes a stream, without the line that a running program has only begun.
+fn complete_text(bytes: &[u8], status: Status) -> String {
+    let len = match status {
+        Status::Running => bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1),
+        _ => bytes.len(),
+    };
+    String::from_utf8_lossy(&bytes[..len]).into_owned()
+}
+
 fn explain_spawn_error(error: &io::Error) -> PingError {
     let cause = tidy_os_message(&error.to_string());
     if is_exhaustion(error) {
@@ -107,13 +145,4 @@ fn explain_spawn_error(error: &io::Error) -> PingError {
              CAP_NET_RAW in the service or container"
         ),
     })
-}
-
-fn read_text(stream: Option<impl Read>) -> String {
-    let mut bytes = Vec::new();
-    if let Some(stream) = stream {
-        // Ignore a read error, because the parser reports incomplete output.
-        let _ = stream.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes);
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }

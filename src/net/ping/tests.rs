@@ -3,11 +3,12 @@
 //! The output of the implementations for Linux was recorded. That of the other systems follows
 //! their manuals and source code.
 
-use super::output::{Output, has_icmp_message, parse_unix, parse_windows};
+use super::output::{Output, has_icmp_message, parse_traceroute, parse_unix, parse_windows};
 use super::*;
 
 const V4: &str = "10.0.2.9";
 const V6: &str = "fd00:2::9";
+const ELAPSED_US: u64 = 30_000;
 const FOREIGN: &str = "the reply came from another address, 10.0.1.2";
 const IPUTILS_LOST: &str = "PING 10.0.2.9 (10.0.2.9) 56(84) bytes of data.\n\n\
     --- 10.0.2.9 ping statistics ---\n1 packets transmitted, 0 received, 100% packet loss, time 0ms\n";
@@ -32,7 +33,8 @@ fn exceeded(router: &str) -> EchoOutcome {
 }
 
 fn output(stdout: &str, stderr: &str) -> Output {
-    Output { stdout: stdout.to_string(), stderr: stderr.to_string(), exit_code: Some(1) }
+    let (stdout, stderr) = (stdout.to_string(), stderr.to_string());
+    Output { stdout, stderr, status: Status::Exited(1), elapsed: Duration::from_micros(ELAPSED_US) }
 }
 
 fn unix(stdout: &str, stderr: &str) -> Result<EchoOutcome, String> {
@@ -47,15 +49,15 @@ fn each_system_gets_its_own_options() {
         ("busybox", V6, "ping -n -c 1 -W 2 -s 16 -t 3"),
         ("toybox", V6, "ping -c 1 -W 2 -s 16 -t 3"),
         ("inetutils", V4, "ping -n -c 1 -W 2 -s 16 --ttl 3"),
-        ("inetutils", V6, "ping6 -n -c 1 -s 16 --ttl 3"),
+        ("inetutils", V6, "ping6 -n -c 1 -i 2 -s 16 --ttl 3"),
         ("android", V4, "ping -n -c 1 -W 2 -s 16 -t 3"),
         ("macos", V4, "ping -n -c 1 -W 1500 -s 24 -m 3"),
-        ("macos", V6, "ping6 -n -c 1 -s 24 -h 3 -v"),
+        ("macos", V6, "ping6 -n -c 1 -i 2 -s 24 -h 3"),
         ("freebsd", V4, "ping -n -c 1 -W 1500 -s 24 -m 3"),
         ("freebsd", V6, "ping -n -c 1 -W 1500 -s 24 -m 3"),
         ("netbsd", V4, "ping -n -c 1 -w 2 -s 24 -T 3"),
-        ("openbsd", V4, "ping -n -c 1 -w 2 -s 24 -t 3 -v"),
-        ("openbsd", V6, "ping6 -n -c 1 -s 24 -h 3 -v"),
+        ("openbsd", V4, "ping -n -c 1 -w 2 -s 24 -t 3"),
+        ("openbsd", V6, "ping6 -n -c 1 -i 2 -s 24 -h 3"),
         ("windows", V6, "ping.exe -n 1 -w 1500 -i 3"),
     ] {
         let timeout = Duration::from_millis(1500);
@@ -67,10 +69,38 @@ fn each_system_gets_its_own_options() {
 }
 
 #[test]
-fn a_probe_does_not_ask_for_the_icmp_errors_of_other_processes() {
-    let request = EchoRequest { addr: ip(V4), timeout: Duration::from_secs(2), ttl: None };
-    let arguments = Variant::of("openbsd", request.addr).arguments(request, 0);
-    assert_eq!(arguments, ["-n", "-c", "1", "-w", "2", V4]);
+fn a_running_program_has_answered_once_it_has_printed_a_reply_or_an_error() {
+    for (stdout, stderr, expected) in [
+        ("PING 10.0.2.9\n", "", EchoOutcome::Lost),
+        ("36 bytes from 10.0.1.2: Time to live exceeded\n", "", exceeded("10.0.1.2")),
+        ("36 bytes from 10.0.1.2: Redirect Host(New addr: 10.0.1.3)\n", "", EchoOutcome::Lost),
+        ("64 bytes from 10.0.1.2: seq=0 ttl=64 time=0.156 ms\n", "", EchoOutcome::Lost),
+        ("", "ping: sendto: Host is down\n", unreachable("host is down")),
+    ] {
+        let running = Output { status: Status::Running, ..output(stdout, stderr) };
+        assert_eq!(parse_unix(&running, ip(V4)), Ok(expected), "{stdout}{stderr}");
+    }
+}
+
+#[test]
+fn traceroute_is_read_and_a_refusal_is_no_loss() {
+    let header = "traceroute to 10.0.2.9 (10.0.2.9), 2 hops max, 46 byte packets\n";
+    let no_route = Some(unreachable("network is unreachable"));
+    for (line, stderr, expected) in [
+        (" 2  10.0.1.2  0.008 ms", "", Some(exceeded("10.0.1.2"))),
+        ("12  fe80::1%eth0  0.008 ms", "", Some(exceeded("fe80::1"))),
+        (" 2  10.0.2.9  1.500 ms !", "", Some(reply(1500))),
+        (" 2  10.0.1.2  0.009 ms !A", "", Some(unreachable("unreachable, reported by 10.0.1.2"))),
+        (" 2  *", "", Some(EchoOutcome::Lost)),
+        ("", "connect: Network is unreachable", no_route.clone()),
+        ("", "traceroute: can't connect to remote host: Network is unreachable", no_route),
+        ("", "traceroute: socket: Operation not permitted", None),
+        (" 2", "traceroute: sendto: Operation not permitted", None),
+        ("", "traceroute: invalid option -- 'I'", None),
+    ] {
+        let output = output(&format!("{header}{line}\n"), stderr);
+        assert_eq!(parse_traceroute(&output, ip(V4)).ok(), expected, "{line}{stderr}");
+    }
 }
 
 #[test]
@@ -85,7 +115,7 @@ fn a_request_is_repeated_after_a_redirect_without_sending_more() {
 
     let request = EchoRequest { addr: ip(V4), timeout: Duration::from_millis(1900), ttl: None };
     let arguments = Variant::of("iputils", request.addr).lasting_arguments(request, 0);
-    assert_eq!(arguments.join(" "), "-i 4 -n -c 4 -W 2 10.0.2.9");
+    assert_eq!(arguments.join(" "), "-i 4 -n -c 4 -W 2 -s 16 10.0.2.9");
 }
 
 #[test]
@@ -110,7 +140,12 @@ fn replies_and_icmp_errors_are_read_on_unix() {
             unreachable("destination host unreachable, reported by 10.0.1.2"),
         ),
         ("From 10.0.1.2: icmp_seq=1 Redirect Host(New nexthop: 10.0.1.3)", EchoOutcome::Lost),
+        ("8 bytes from 10.0.2.9: icmp_seq=1 ttl=64 (truncated)", reply(ELAPSED_US)),
+        ("24 bytes from 10.0.2.9: icmp_seq=1 ttl=64 time=1798365856123 ms", reply(ELAPSED_US)),
+        ("24 bytes from 10.0.2.9: icmp_seq=1 ttl=64 time=0.2 ms (BAD CHECKSUM!)", reply(200)),
         // BusyBox
+        ("8 bytes from 10.0.2.9: seq=0 ttl=64", reply(ELAPSED_US)),
+        ("24 bytes from 10.0.2.9: seq=0 ttl=64 time=2719354.068 ms", reply(ELAPSED_US)),
         ("64 bytes from 10.0.2.9: seq=0 ttl=64 time=0.068 ms", reply(68)),
         ("64 bytes from 10.0.1.2: seq=0 ttl=64 time=0.156 ms", unreachable(FOREIGN)),
         (
@@ -127,6 +162,8 @@ fn replies_and_icmp_errors_are_read_on_unix() {
         // toybox
         ("64 bytes from fd00:2::9: icmp_seq=1 ttl=0 time=7 ms", reply(7000)),
         // macOS and the BSDs
+        ("32 bytes from 10.0.2.9: icmp_seq=0 ttl=64 time=-8812.2 ms", reply(ELAPSED_US)),
+        ("8 bytes from fd00:2::9, icmp_seq=0 hlim=64", reply(ELAPSED_US)),
         ("16 bytes from fd00:2::9, icmp_seq=0 hlim=64 time=0.051 ms", reply(51)),
         ("64 bytes from 10.0.2.9: icmp_seq=0 ttl=255 time=0.412345 ms", reply(412)),
         ("36 bytes from 10.0.1.2: Time to live exceeded", exceeded("10.0.1.2")),
@@ -180,7 +217,7 @@ fn a_run_that_sent_nothing_is_an_error_with_a_remedy() {
         let error = unix(stdout, stderr).unwrap_err();
         assert!(error.contains(remedy), "{stderr}: {error}");
     }
-    let killed = Output { exit_code: None, ..output(header, "") };
+    let killed = Output { status: Status::Killed, ..output(header, "") };
     assert!(parse_unix(&killed, ip(V4)).unwrap_err().contains("system call filter"));
 }
 
@@ -195,6 +232,9 @@ fn windows_is_read_in_any_language() {
         (V6, "R\u{fffd}ponse de fd00:2::9\u{fffd}: temps<1ms", reply(1000)),
         (V4, "Ответ от 10.0.2.9: число байт=32 время=7мс TTL=64", reply(7000)),
         (V4, "10.0.2.9 からの応答: バイト数 =32 時間 =2ms TTL=64", reply(2000)),
+        (V4, "10.0.2.9 からの応答: バイト数 =32 時間 < 1ms TTL=64", reply(1000)),
+        (V6, "fd00:2::9 からの応答: 時間 < 1ms", reply(1000)),
+        (V4, "Reply from 10.0.2.9: bytes=24 (sent 32) time = 3ms TTL = 57", reply(3000)),
         (V6, "Reply from fd00:2::9: time=5ms", reply(5000)),
         (V4, "Reply from 10.0.1.2: Destination host unreachable.", rejected.clone()),
         (V4, "Antwort von 10.0.1.2: Zielhost nicht erreichbar.", rejected),
@@ -226,11 +266,13 @@ fn parsing_output_never_panics() {
         "64 bytes from fd00:2::9: icmp_seq=1 ttl=64 time=12.5 ms",
         "From 10.0.1.2 icmp_seq=1 Time to live exceeded",
         "ping: sendto: Network is unreachable",
+        " 2  10.0.1.2  0.009 ms !A",
         "Ping\r\nОтвет от 10.0.2.9: число байт=32 время=7мс TTL=64\r\n(0% loss)",
     ];
     crate::sim::fuzz::fuzz("ping output", &golden.map(Vec::from), |input| {
         let text = String::from_utf8_lossy(input);
         let _ = unix(&text, &text);
+        let _ = parse_traceroute(&output(&text, &text), ip(V4));
         let _ = parse_windows(&output(&text, ""), ip(V4));
     });
 }

@@ -4,7 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::output::{self, Output};
-use super::{EXIT_GRACE, EchoOutcome, EchoRequest};
+use super::process::Process;
+use super::{EXIT_GRACE, EchoOutcome, EchoRequest, PingError};
 use crate::base::units::Family;
 
 /// The longest timeout to pass to `ping`, chosen so that every implementation accepts it. iputils
@@ -20,9 +21,6 @@ const MESSAGES_MAX: u32 = 4;
 enum WaitOption {
     Seconds(&'static str),
     Millis(&'static str),
-    /// There is no timeout option that works on every supported release of the operating system, so
-    /// the caller must kill `ping` itself.
-    Missing,
 }
 
 /// One implementation of `ping`.
@@ -34,27 +32,28 @@ pub(super) struct Variant {
     pub(super) program: &'static str,
     /// The directory in which `ping` is normally installed, with a trailing separator. It is used
     /// if the program is not in `PATH`.
-    pub(super) directory: &'static str,
+    directory: &'static str,
     /// The option that turns off name lookups, if the program makes any.
     numeric_option: Option<&'static str>,
     count_option: &'static str,
     wait: WaitOption,
     ttl_option: &'static str,
     /// The fewest bytes of data with which the program still measures the round-trip time, if that
-    /// is less than its default. Requests that set a TTL monitor a line, which may be metered.
+    /// is less than its default. That saves traffic on a metered line, and keeps BusyBox from
+    /// discarding a reply that the host has shortened.
     data_bytes_min: Option<u8>,
-    /// Whether `ping` needs `-v` to print ICMP errors. `-v` is passed only for requests that set a
-    /// TTL, because it makes `ping` print ICMP errors meant for other processes too.
-    hides_errors: bool,
+    /// Whether `ping` prints the ICMP errors that its own request causes. Some of the others print
+    /// errors with `-v`, but then also those of other processes, which would mix up the routers.
+    pub(super) shows_routers: bool,
     /// Whether an ICMP redirect can count towards the number of replies after which `ping` exits.
     pub(super) counts_redirects: bool,
     pub(super) parse: fn(&Output, IpAddr) -> Result<EchoOutcome, String>,
 }
 
-/// The variant for iputils and BusyBox, which accept the same options. It is also the default for
-/// unlisted systems.
+/// The variant for iputils, whose options BusyBox accepts too. It is also the default for unlisted
+/// systems.
 const LINUX: Variant = Variant {
-    systems: &["iputils", "busybox"],
+    systems: &["iputils"],
     family: Family::Any,
     program: "ping",
     directory: "/bin/",
@@ -63,7 +62,7 @@ const LINUX: Variant = Variant {
     wait: WaitOption::Seconds("-W"),
     ttl_option: "-t",
     data_bytes_min: Some(16),
-    hides_errors: false,
+    shows_routers: true,
     counts_redirects: true,
     parse: output::parse_unix,
 };
@@ -71,37 +70,44 @@ const LINUX: Variant = Variant {
 const BSD: Variant =
     Variant { directory: "/sbin/", data_bytes_min: Some(24), counts_redirects: false, ..LINUX };
 
+const FREEBSD: Variant = Variant {
+    systems: &["macos", "dragonfly", "freebsd"],
+    wait: WaitOption::Millis("-W"),
+    ttl_option: "-m",
+    ..BSD
+};
+
+/// The versions of `ping6` share no timeout option, but they wait for one interval and ten seconds.
+const PING6_WAIT: WaitOption = WaitOption::Seconds("-i");
+
 /// The known implementations of `ping`, in order of precedence.
 static VARIANTS: &[Variant] = &[
     LINUX,
-    Variant { systems: &["toybox"], numeric_option: None, ..LINUX },
+    Variant { systems: &["busybox"], shows_routers: false, ..LINUX },
+    Variant { systems: &["toybox"], numeric_option: None, shows_routers: false, ..LINUX },
     Variant { systems: &["inetutils"], family: Family::V4, ttl_option: "--ttl", ..LINUX },
     Variant {
         systems: &["inetutils"],
         program: "ping6",
-        wait: WaitOption::Missing,
+        wait: PING6_WAIT,
         ttl_option: "--ttl",
+        shows_routers: false,
         ..LINUX
     },
     Variant {
         systems: &["macos", "dragonfly", "netbsd", "openbsd"],
         family: Family::V6,
         program: "ping6",
-        hides_errors: true,
-        wait: WaitOption::Missing,
+        wait: PING6_WAIT,
         ttl_option: "-h",
+        shows_routers: false,
         ..BSD
     },
-    // On FreeBSD, this variant is also used for IPv6, which its `ping` has supported since release
-    // 13.
-    Variant {
-        systems: &["macos", "dragonfly", "freebsd"],
-        wait: WaitOption::Millis("-W"),
-        ttl_option: "-m",
-        ..BSD
-    },
+    // FreeBSD's `ping` has included `ping6` since release 13.
+    Variant { systems: &["freebsd"], family: Family::V6, shows_routers: false, ..FREEBSD },
+    FREEBSD,
     Variant { systems: &["netbsd"], wait: WaitOption::Seconds("-w"), ttl_option: "-T", ..BSD },
-    Variant { systems: &["openbsd"], hides_errors: true, wait: WaitOption::Seconds("-w"), ..BSD },
+    Variant { systems: &["openbsd"], wait: WaitOption::Seconds("-w"), shows_routers: false, ..BSD },
     Variant {
         systems: &["windows"],
         family: Family::Any,
@@ -112,7 +118,7 @@ static VARIANTS: &[Variant] = &[
         wait: WaitOption::Millis("-w"),
         ttl_option: "-i",
         data_bytes_min: None,
-        hides_errors: false,
+        shows_routers: true,
         counts_redirects: false,
         parse: output::parse_windows,
     },
@@ -125,6 +131,10 @@ impl Variant {
             .iter()
             .find(|variant| variant.systems.contains(&system) && variant.family.includes(addr));
         found.unwrap_or(&VARIANTS[0])
+    }
+
+    pub(super) fn start(&self, arguments: &[String]) -> Result<Process, PingError> {
+        Process::start(self.program, self.directory, arguments)
     }
 
     /// Returns the command-line arguments that send `request`. A `scope_id` other than zero selects
@@ -155,16 +165,12 @@ impl Variant {
             WaitOption::Millis(option) => {
                 arguments.extend([option.to_string(), timeout_ms.to_string()]);
             }
-            WaitOption::Missing => {}
+        }
+        if let Some(bytes) = self.data_bytes_min {
+            arguments.extend(["-s".to_string(), bytes.to_string()]);
         }
         if let Some(ttl) = request.ttl {
-            if let Some(bytes) = self.data_bytes_min {
-                arguments.extend(["-s".to_string(), bytes.to_string()]);
-            }
             arguments.extend([self.ttl_option.to_string(), ttl.to_string()]);
-            if self.hides_errors {
-                arguments.push("-v".to_string());
-            }
         }
         arguments.push(match scope_id {
             0 => request.addr.to_string(),
