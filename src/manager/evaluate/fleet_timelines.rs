@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::behind_line::{Candidate, Lans, NetworkFaults, excuse};
+use super::behind_line::{Candidate, NetworkFaults, excuse};
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::quorum::target_state;
@@ -109,16 +109,10 @@ impl FleetTimelines {
     }
 
     /// Returns whether a failure of `row` at the time `at` would be excused if the line turned out
-    /// to be down. `agent` is the agent's own address.
-    pub(crate) fn needs_line(
-        &self,
-        layout: &FleetLayout,
-        row: RowNo,
-        agent: Option<IpAddr>,
-        at: Wall,
-    ) -> bool {
-        let lans = self.faults[layout.agents[row]].lans.clone().or(agent.map(Lans::Around));
-        self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(lans.as_ref(), at)
+    /// to be down.
+    pub(crate) fn needs_line(&self, layout: &FleetLayout, row: RowNo, at: Wall) -> bool {
+        let lans = self.faults[layout.agents[row]].lans.as_ref();
+        self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(lans, at)
     }
 
     fn candidate<'l>(&self, target: &'l TargetLayout, row: RowNo) -> Candidate<'l> {

@@ -156,9 +156,8 @@ impl Evidence<'_> {
         if is_behind && agent.announced.is(Condition::Away) && agent.connected_link().is_some() {
             return true;
         }
-        let own_address = self.agents.lan_address(index);
         if !layout.anchors[index].is_empty()
-            || !self.rows.timelines().needs_line(layout, row, own_address, since)
+            || !self.rows.timelines().needs_line(layout, row, since)
         {
             return false;
         }
