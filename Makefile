@@ -120,8 +120,9 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	umask 022 && for p in agent manager; do [ -z '$(UNITDIR)' ] || sed 's#@BINDIR@#$(PREFIX)/bin#; s#@SYSCONFDIR@#$(SYSCONFDIR)#' \
 	    docs/packaging/tcpmon-$$p.service >$(DESTDIR)$(UNITDIR)/tcpmon-$$p.service; done
 	install -m 644 docs/CHANGELOG.md $(TO)/share/doc/tcpmon
-	install -m 644 docs/packaging/fleet.json docs/packaging/openrc docs/packaging/procd docs/packaging/launchd.plist docs/packaging/rc.d \
+	install -m 644 docs/packaging/fleet.json docs/packaging/openrc docs/packaging/launchd.plist docs/packaging/rc.d \
 	    docs/integrations/alerts.yml docs/integrations/prometheus.yml docs/integrations/grafana.json $(TO)/share/doc/tcpmon/examples
+	install -m 755 docs/packaging/procd $(TO)/share/doc/tcpmon/examples
 	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 644 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
 	$(if $(DESTDIR),,echo "installed tcpmon-manager, tcpmon-agent and tcpmon-server in $(TO)/bin")
 
