@@ -1,0 +1,195 @@
+"""Run by routers.sh, with the directory of the programs.
+
+Six sites suffer the same three faults at the same time. Each has a network and a manager of its own:
+
+    nas, pi -- router (NAT) -- line -- provider -- backbone -- web, manager
+
+The agent runs on the pi or on the router, and has iputils, BusyBox or no ping at all. It probes the NAS and a website, which the
+manager probes too.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+PROGRAMS = os.path.abspath(sys.argv[1])
+DIR = tempfile.mkdtemp(prefix="tcpmon-routers-")
+NAS, WEB, MANAGER = "192.168.1.10", "192.0.2.10", "203.0.113.99"
+FAULT_S = 45
+# How long to wait for further messages, which would be wrong, once the right ones have come.
+QUIET_S = 20
+children = []
+
+
+class Failure(Exception):
+    pass
+
+
+def wait_for(seconds, what, is_done):
+    end = time.monotonic() + seconds
+    while not is_done():
+        if time.monotonic() > end:
+            raise Failure(f"timed out waiting for {what}")
+        time.sleep(2)
+
+
+def with_tools(tools):
+    """Returns the words that start a program which finds only these tools, even outside its PATH."""
+    if tools == "iputils":
+        return []
+    hide = f"for folder in /bin /sbin /usr/bin /usr/sbin; do {DIR}/busybox mount -t tmpfs none $folder; done"
+    return ["unshare", "--mount", "sh", "-ec", f'{hide}; PATH={DIR}/with-{tools} exec "$@"', "sh"]
+
+
+class Site:
+    def __init__(self, tools, host):
+        self.tools, self.host, self.name = tools, host, f"{tools}-{host}"
+        self.dir = f"{DIR}/{self.name}"
+        self.read_count = 0
+        os.mkdir(self.dir)
+
+    def on(self, machine):
+        return ["ip", "netns", "exec", f"{self.name}-{machine}"]
+
+    def sh(self, machine, *commands):
+        return subprocess.run([*self.on(machine), "sh", "-ec", "\n".join(commands)], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def start(self, machine, *command):
+        with open(f"{self.dir}/{machine}.log", "a") as log:
+            children.append(subprocess.Popen([*self.on(machine), *command], stdout=log, stderr=log))
+
+    def connect(self, near, address, far, gateway=None):
+        """Lays a cable, each end of which is named after the other machine. Without a gateway's address, it goes to the LAN."""
+        self.sh(near, f"ip link add {far} type veth peer name {near} netns {self.name}-{far}")
+        self.sh(far, f"ip addr add {gateway}/24 dev {near}" if gateway else f"ip link set {near} master br-lan", f"ip link set {near} up")
+        self.sh(near, f"ip addr add {address}/24 dev {far}", f"ip link set {far} up", f"ip route add default via {gateway or '192.168.1.1'}")
+
+    def build(self):
+        """The routers keep the kernel's default rate limit for ICMP errors."""
+        for machine in "nas", "pi", "router", "provider", "backbone", "web", "manager":
+            subprocess.run(["ip", "netns", "add", f"{self.name}-{machine}"], check=True)
+            forwards = int(machine in ("router", "provider", "backbone"))
+            self.sh(machine, "ip link set lo up", f"echo {forwards} >/proc/sys/net/ipv4/ip_forward")
+        self.sh("router", "ip link add br-lan address 02:00:00:00:00:01 type bridge", "ip addr add 192.168.1.1/24 dev br-lan", "ip link set br-lan up",
+                "nft 'table ip nat { chain out { type nat hook postrouting priority 100; oifname provider masquerade; }; }'")
+        self.connect("nas", NAS, "router")
+        self.connect("pi", "192.168.1.5", "router")
+        self.connect("router", "198.51.100.2", "provider", "198.51.100.1")
+        self.connect("provider", "198.18.0.2", "backbone", "198.18.0.1")
+        self.connect("web", WEB, "backbone", "192.0.2.1")
+        self.connect("manager", MANAGER, "backbone", "203.0.113.1")
+        self.sh("backbone", "ip route add 198.51.100.0/24 via 198.18.0.2")
+        for machine in "nas", "web":
+            self.start(machine, f"{PROGRAMS}/tcpmon-server", "--quiet", "--listen", "0.0.0.0:80")
+
+    def drop(self, machine, cable, percent=None):
+        """Drops everything on a cable, or a share of what the machine sends there."""
+        chains = [f"chain out {{ type filter hook postrouting priority 300; oifname {cable} "
+                  + (f"numgen random mod 100 < {percent} " if percent else "") + "drop; }"]
+        if not percent:
+            chains.append(f"chain in {{ type filter hook prerouting priority -300; iifname {cable} drop; }}")
+        self.sh(machine, f"nft 'table ip fault {{ {'; '.join(chains)}; }}'")
+
+    def interrupt(self, machine, cable):
+        self.drop(machine, cable)
+        time.sleep(FAULT_S)
+        self.sh(machine, "nft delete table ip fault")
+
+    def manager(self, *args):
+        command = [*self.on("manager"), f"{PROGRAMS}/tcpmon-manager", *args, "--data", f"{self.dir}/manager"]
+        return subprocess.run(command, capture_output=True, text=True).stdout
+
+    def json(self, command):
+        return json.loads(self.manager(command, "--json") or '{"targets": [], "agents": [], "sites": []}')
+
+    def is_healthy(self):
+        rows = {(target["name"], agent["name"], agent["state"]) for target in self.json("status")["targets"] for agent in target["agents"]}
+        return rows == {("nas", "branch", "up"), ("web", "branch", "up"), ("web", "local", "up")}
+
+    def line_state(self):
+        return next((agent["line"]["state"] for agent in self.json("status")["agents"] if agent["name"] == "branch"), None)
+
+    def outages(self):
+        """Returns the number of each target's outages, and the causes of the site's."""
+        report = self.json("report")
+        found = {target["name"]: target["outages"] for target in report["targets"]}
+        return found | {site["name"]: [outage["cause"] for outage in site["outages"]] for site in report["sites"] if site["outages"]}
+
+    def new_events(self):
+        with open(f"{self.dir}/alerts", "a+") as file:
+            file.seek(0)
+            return [event for line in file if line.endswith("\n") for event in json.loads(line)["events"]][self.read_count:]
+
+    def expect(self, fault, subject, words, outages):
+        """Checks that a message with these words announces the fault, and that no message is about anything else."""
+        wait_for(300, f"{fault} to be announced", lambda: any(words in event["text"] for event in self.new_events()))
+        time.sleep(QUIET_S)
+        events = self.new_events()
+        if {event.get("target") or event.get("agent") for event in events} != {subject}:
+            raise Failure(f"{fault} should concern only {subject}")
+        if self.outages() != outages:
+            raise Failure(f"after {fault}, the outages should be {outages}")
+        self.read_count += len(events)
+        print(f"ok: {self.name}: {fault}: {' / '.join(event['text'] for event in events)}", flush=True)
+
+    def monitor(self):
+        fleet = {"local": True, "defaults": {"interval": "2s", "timeout": "2s", "retry_interval": "1s"},
+                 "alerts": [{"name": "file", "run": ["sh", "-c", f"cat >>{self.dir}/alerts"], "group_wait": "0s"}]}
+        with open(f"{self.dir}/fleet.json", "w") as file:
+            json.dump(fleet, file)
+        self.start("manager", f"{PROGRAMS}/tcpmon-manager", "serve", "--config", f"{self.dir}/fleet.json", "--data", f"{self.dir}/manager",
+                   "--flush", "1s", "--listen", f"{MANAGER}:65434")
+        wait_for(60, "the manager", lambda: self.manager("status", "--json"))
+        invitation = re.search(r"tcpmon:[^'\s]+", self.manager("invite", "branch", "--public-address", f"{MANAGER}:65434"))[0]
+        self.start(self.host, *with_tools(self.tools), f"{PROGRAMS}/tcpmon-agent", "join", invitation, "--data", f"{self.dir}/agent")
+        wait_for(60, "the agent to join", self.line_state)
+        self.manager("add", f"nas={NAS}:80", f"web={WEB}:80")
+        self.manager("set", "nas", "agents=branch")
+        wait_for(60, "the targets to be up", self.is_healthy)
+        time.sleep(QUIET_S)
+        self.read_count = len(self.new_events())
+
+    def run(self):
+        try:
+            self.build()
+            self.monitor()
+
+            self.interrupt("web", "backbone")
+            wait_for(120, "the server to be back", self.is_healthy)
+            self.expect("a dead server", "web", "web down", {"nas": 0, "web": 1})
+
+            self.interrupt("provider", "router")
+            wait_for(180, "the site to be back", self.is_healthy)
+            self.expect("a cut", "branch", "the line of branch was down", {"nas": 0, "web": 1, "branch": ["line"]})
+
+            # The loss comes last, because a line stays degraded for five minutes after it.
+            self.drop("provider", "router", percent=20)
+            self.expect("20 % loss", "branch", "degraded", {"nas": 0, "web": 1, "branch": ["line"]})
+            return True
+        except Failure as failure:
+            told = [event["text"] for event in self.new_events()]
+            print(f"FAILED: {self.name}: {failure}; messages {told}; outages {self.outages()}; the line is {self.line_state()}", flush=True)
+            return False
+
+
+try:
+    subprocess.run("mkdir -p /run/netns && mount -t tmpfs none /run/netns", shell=True, check=True)
+    shutil.copy(shutil.which("busybox"), DIR)
+    os.mkdir(f"{DIR}/with-busybox")
+    for applet in "ping", "traceroute":
+        os.symlink(f"{DIR}/busybox", f"{DIR}/with-busybox/{applet}")
+    sites = [Site(tools, host) for tools in ("iputils", "busybox", "none") for host in ("pi", "router")]
+    with ThreadPoolExecutor(len(sites)) as pool:
+        has_passed = all(list(pool.map(Site.run, sites)))
+finally:
+    for child in children:
+        child.kill()
+        child.wait()
+    shutil.rmtree(DIR, ignore_errors=True)
+sys.exit(0 if has_passed else 1)
