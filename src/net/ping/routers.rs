@@ -2,6 +2,7 @@
 
 use std::env::consts::OS;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use super::process::Process;
@@ -13,6 +14,9 @@ use crate::sys::threads::lock;
 /// How long a method that works is used before the preferred ones are tried again, which notices a
 /// newly installed program.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
+/// The UDP ports that firewalls expect from `traceroute`.
+const PORT_MIN: u32 = 33_434;
+const PORT_COUNT: u32 = 100;
 
 /// A way to send a request with a small TTL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,11 +79,18 @@ fn send(method: Method, request: EchoRequest) -> Result<EchoOutcome, PingError> 
 
 /// Returns the arguments for a single probe of a single hop.
 fn traceroute_arguments(method: Method, request: EchoRequest) -> Vec<String> {
+    static SENT: AtomicU32 = AtomicU32::new(0);
+
     let ttl = request.ttl.unwrap_or(1);
     // The versions of the BSDs refuse to wait for less than two seconds.
     let wait_s = request.timeout.as_millis().div_ceil(1000).max(if OS == "linux" { 1 } else { 2 });
-    let protocol = if method == Method::TracerouteIcmp { "-I " } else { "" };
-    let arguments = format!("{protocol}-n -q 1 -w {wait_s} -f {ttl} -m {ttl} {}", request.addr);
+    let protocol = if method == Method::TracerouteIcmp {
+        "-I".to_string()
+    } else {
+        // BusyBox recognizes a reply only by the port, so probes that overlap need different ones.
+        format!("-p {}", PORT_MIN + SENT.fetch_add(1, Ordering::Relaxed) % PORT_COUNT)
+    };
+    let arguments = format!("{protocol} -n -q 1 -w {wait_s} -f {ttl} -m {ttl} {}", request.addr);
     arguments.split(' ').map(String::from).collect()
 }
 
@@ -91,9 +102,12 @@ mod tests {
     fn traceroute_sends_one_probe_to_one_hop() {
         let timeout = Duration::from_millis(2500);
         let request = EchoRequest { addr: [192, 0, 2, 9].into(), timeout, ttl: Some(2) };
-        let [icmp, udp] = [Method::TracerouteIcmp, Method::TracerouteUdp]
-            .map(|method| traceroute_arguments(method, request).join(" "));
-        assert_eq!(udp, "-n -q 1 -w 3 -f 2 -m 2 192.0.2.9");
-        assert_eq!(icmp, format!("-I {udp}"));
+        let arguments = |method| traceroute_arguments(method, request).join(" ");
+        let one_hop = "-n -q 1 -w 3 -f 2 -m 2 192.0.2.9";
+        assert_eq!(arguments(Method::TracerouteIcmp), format!("-I {one_hop}"));
+
+        let udp = arguments(Method::TracerouteUdp);
+        assert!(udp.starts_with("-p 33") && udp.ends_with(one_hop), "{udp}");
+        assert_ne!(udp, arguments(Method::TracerouteUdp), "overlapping probes share a port");
     }
 }
