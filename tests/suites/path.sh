@@ -116,10 +116,13 @@ wait_for 10 "the manager" status_has targets
 invitation=$(manager invite branch --public-address "$headquarters" | grep -o "tcpmon:[^' ]*" | head -n 1)
 mkdir "$dir/bin"
 ln -s "$(command -v busybox)" "$dir/bin/ping"
+# This keeps the agent from finding the system's traceroute.
+printf '#!/bin/sh\nexit 1\n' >"$dir/bin/traceroute"
+chmod +x "$dir/bin/traceroute"
 start "$host" branch env PATH="$dir/bin" "$release/tcpmon-agent" join "$invitation" --data "$dir/branch"
 wait_for 15 "the targets to be up" all_are up
 wait_for 30 "the agent to be guessing" status_has '"guessing":true'
-expect "BusyBox: status recommends anchors" "$(manager status | grep -c '"anchors"' || :)" 1
+expect "BusyBox: status recommends two anchors" "$(manager status | grep -c 'two public anchors' || :)" 1
 
 say "path: the hoster fails while the manager's host refuses connections"
 kill "$remote"

@@ -45,7 +45,7 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     }
     if agent.line.cannot_trace {
         hints.push(
-            "The agent can't trace paths, because its host has no ping that reports routers.",
+            "The agent can't trace paths, because its host has no ping that reports routers. Install the package iputils-ping there, and let the agent's user run it.",
         );
     }
     hints

@@ -120,9 +120,9 @@ fn guessing_note(snapshot: &Snapshot) -> String {
     let Some(first) = names.first() else { return String::new() };
     format!(
         "These agents are guessing whether their own network works: {}\n\
-         They have found no routers to ping. Optionally, give them anchors: targets\n\
-         beyond their network that always answer. In the fleet file, add or extend their\n\
-         entries under \"agents\", as in {{\"name\": \"{first}\", \"anchors\": [\"TARGET\"]}}\n",
+         They have found no routers to ping. Install the package iputils-ping there.\n\
+         If that doesn't help, give each two public anchors in different networks:\n\
+         tcpmon-manager set agent:{first} anchors=TARGET,TARGET\n",
         text::format_list(&names, GUESSING_NAMES_MAX)
     )
 }

@@ -590,5 +590,6 @@ fn status_recommends_anchors_for_an_agent_that_is_guessing() {
     board.set_link(&name("boat"), LinkState { path, ..link() }, ago(60));
     let status = tables(&board.snapshot(NOW), &[], &[], 80);
     assert!(status.contains("guessing whether their own network works: boat\n"), "{status}");
-    assert!(status.contains(r#"{"name": "boat", "anchors": ["TARGET"]}"#), "{status}");
+    assert!(status.contains("iputils-ping") && status.contains("two public anchors"), "{status}");
+    assert!(status.contains("set agent:boat anchors=TARGET,TARGET\n"), "{status}");
 }
