@@ -112,6 +112,26 @@ fn failures_at_the_former_customers_address_are_not_charged_to_the_new_one() {
 }
 
 #[test]
+fn an_outage_that_moves_to_another_group_keeps_its_cause() {
+    let (data, fleet) = moving();
+    let bolt = fleet.select(&["group:bolt".parse().unwrap()]);
+    let report = operators(data.path(), &fleet, PERIOD, &bolt);
+    assert_eq!(columns(&report.outages_csv(), &["duration_ms", "why"]), ["30000 refused"]);
+}
+
+#[test]
+fn an_outage_at_the_former_customers_address_ends_with_the_move() {
+    let web = |keys: &str| format!(r#"{GROUPS},"targets":[{{"name":"web",{keys}}}]"#);
+    let fleet = fleet_after(&[
+        (2_000, web(r#""address":"w:80","group":"acme""#)),
+        (605, web(r#""address":"n:80","group":"bolt""#)),
+    ]);
+    let data = probed(&[("web", |left| (601..=700).contains(&left))]);
+    let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    assert_eq!(columns(&report.targets_csv(), &["group", "down_ms"]), ["acme 95000", "bolt 0"]);
+}
+
+#[test]
 fn a_moved_target_has_a_row_for_each_group() {
     let (data, fleet) = moving();
     let report = operators(data.path(), &fleet, PERIOD, &Selection::default());

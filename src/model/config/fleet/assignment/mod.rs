@@ -111,7 +111,7 @@ impl<'f> Roster<'f> {
         let has_secret = target.exchange.secrecy() >= Secrecy::Secret;
         // Earlier releases gave such a query to all agents, and taking it back wouldn't protect it.
         let informed = if has_secret && target.exchange.has_secret_only_in_query() {
-            self.catalogue.unnamed_holders(target)
+            self.catalogue.unnamed_holders(target).unwrap_or_default()
         } else {
             Vec::new()
         };

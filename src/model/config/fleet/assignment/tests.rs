@@ -278,7 +278,12 @@ fn an_agent_in_a_group_keeps_only_a_secret_query_that_it_has_already() {
         "script": {"preset": "http", "path": "/?token=a", "headers": {"A": "b"}}}"#;
     for (before, after, is_kept) in [
         (query, query, true),
-        (query, r#""renamed http://h/?token=a""#, true),
+        (
+            query,
+            &named.replace(r#""agents": ["shop"]"#, r#""was": "api""#).replacen("api", "new", 1),
+            true,
+        ),
+        (query, r#""other http://h/?token=a""#, false),
         (query, r#""api http://h/?token=b""#, false),
         (r#""api http://h/""#, query, false),
         (named, query, false),

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::Catalogue;
 use super::entry::TargetId;
-use super::target::{CatalogueTarget, Version};
+use super::target::CatalogueTarget;
 
 use crate::base::crc32::crc32;
 use crate::base::units::HostPort;
@@ -254,34 +254,9 @@ impl Catalogue {
     /// Returns the agents that were probing `target` when the catalogue was last updated, or `None`
     /// if the target is new or has another address now.
     pub(crate) fn last_agents(&self, target: &FleetTarget) -> Option<Vec<Name>> {
-        let known = self.listed(&target.name).or_else(|| self.listed(target.was.as_ref()?))?;
-        let last = known.latest();
-        if last.state.address != target.address {
-            return None;
-        }
-        Some(self.current_agents(last))
-    }
-
-    /// Returns the agents that were probing the very check of `target`, without being named, when
-    /// the catalogue was last updated. The target may have been renamed since.
-    pub(crate) fn unnamed_holders(&self, target: &FleetTarget) -> Vec<Name> {
-        let known = self.listed(&target.name).or_else(|| {
-            let mut listed = self.targets().filter(|known| known.is_listed());
-            listed.find(|known| has_same_check(known, target))
-        });
-        match known {
-            Some(known)
-                if has_same_check(known, target) && self.last_location(known).1.is_none() =>
-            {
-                self.current_agents(known.latest())
-            }
-            _ => Vec::new(),
-        }
-    }
-
-    fn current_agents(&self, version: &Version) -> Vec<Name> {
+        let last = self.predecessor(target)?.latest();
         let mut listed = None;
-        self.visit_agents(version, |_, agents| listed = agents);
+        self.visit_agents(last, |_, agents| listed = agents);
         let mut agents = Vec::new();
         for (name, history) in &self.agents {
             let Some((_, Some(membership))) = history.last() else { continue };
@@ -289,7 +264,23 @@ impl Catalogue {
                 agents.push(name.clone());
             }
         }
-        agents
+        Some(agents)
+    }
+
+    /// Like [`Catalogue::last_agents`], but only if they had this very check without being named.
+    pub(crate) fn unnamed_holders(&self, target: &FleetTarget) -> Option<Vec<Name>> {
+        let known = self.predecessor(target)?;
+        let (_, first_named) = self.last_location(known);
+        if first_named.is_some() || known.latest().state.traits.check != check_of(target) {
+            return None;
+        }
+        self.last_agents(target)
+    }
+
+    /// Returns the listed target with the address of `target`, and with its name or previous name.
+    fn predecessor(&self, target: &FleetTarget) -> Option<&CatalogueTarget> {
+        let known = self.listed(&target.name).or_else(|| self.listed(target.was.as_ref()?))?;
+        (known.latest().state.address == target.address).then_some(known)
     }
 
     /// Returns whether the manager had chosen the target's last agents, and was no longer searching.
@@ -297,11 +288,6 @@ impl Catalogue {
         let traits = self.listed(&target.name).map(|known| &known.latest().state.traits);
         traits.is_some_and(|traits| traits.is_derived && !traits.is_trial)
     }
-}
-
-fn has_same_check(known: &CatalogueTarget, target: &FleetTarget) -> bool {
-    let state = &known.latest().state;
-    state.address == target.address && state.traits.check == check_of(target)
 }
 
 fn location(target: &FleetTarget) -> Location<'_> {
