@@ -645,3 +645,26 @@ fn a_device_that_fails_within_a_cut_is_announced_with_the_sites_return() {
         assert_eq!(world.told[1].0, world.told[2].0);
     }
 }
+
+#[test]
+fn a_group_is_not_told_of_an_outage_that_ends_as_the_target_joins_it() {
+    for (seconds_after_move, expected) in [(0, &[][..]), (100, &["nas down", "nas up"])] {
+        let targets = r#"[{"name":"nas","address":"192.168.1.10:80","group":"old"},
+            {"name":"www","address":"203.0.113.10:80","group":"old"},
+            {"name":"erp","address":"10.50.0.10:80","group":"new"}]"#;
+        let mut world = World::with_targets(&["pi"], "", targets);
+        let rule = world.receiver.rule.clone();
+        let patterns = ["group:new".parse().unwrap()];
+        world.receiver.set_rule(&rule, world.fleet.select(&patterns));
+        world.sites[0].failing.insert("nas");
+        world.run(305);
+
+        world.fleet.targets[0].group = Some(name("new"));
+        world.fleet.update_catalogue(at(world.second));
+        world.board.set_fleet(&world.fleet, at(world.second));
+        world.receiver.set_rule(&rule, world.fleet.select(&patterns));
+        world.run(seconds_after_move);
+        world.sites[0].failing.clear();
+        assert_starts(&world.finish(), expected);
+    }
+}

@@ -237,11 +237,20 @@ impl Comparison<'_> {
             let was_start_reported = notified.is_some_and(|notified| {
                 notified.condition == Condition::Down && span.contains(&notified.since)
             });
-            (is_long || was_start_reported)
+            ((is_long && !self.has_just_joined(source, outage)) || was_start_reported)
                 && self.wants(EventKind::Down)
                 && self.concerns(&outage.subject)
         });
         outages
+    }
+
+    /// Returns whether the target of a finished `outage` joined the receiver's groups less than
+    /// `group_wait` before the end, so that the outage was essentially another group's.
+    fn has_just_joined(&self, source: &impl AlertSource, outage: &AlertEvent) -> bool {
+        let Subject::Target(name) = &outage.subject else { return false };
+        let at = outage.is.since.before(self.rule.group_wait);
+        let known = source.catalogue().listed(name);
+        known.is_some_and(|known| !self.part.has_part(known, known.group_at(at)))
     }
 
     /// Returns the targets that an agent can't check, limited to those that the receiver is
