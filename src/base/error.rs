@@ -21,8 +21,10 @@ pub(crate) enum ErrorKind {
     PermissionDenied,
     /// The peer rejected our key during the link handshake.
     AuthenticationFailed,
-    /// The connection between an agent and a manager could not be opened.
+    /// The connection to an agent, a manager or a receiver on the internet could not be opened.
     ConnectFailed,
+    /// A server rejected the content of a request as invalid.
+    InvalidRequest,
     Other,
 }
 

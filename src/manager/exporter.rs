@@ -30,7 +30,7 @@ use crate::model::record::Record;
 use crate::model::{Id, Mono, Name, NameInterner, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::delivery::Route;
-use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
+use crate::net::http::{DeliveryError, Dialer, PermanentStatuses, Post, Retry};
 use crate::sys::clock;
 use crate::sys::environment;
 use crate::sys::files::{self, StateFile};
@@ -314,8 +314,8 @@ impl Export {
         let ExportRule { url, proxy, token_file, timeout, .. } = &self.rule;
         let environment = &environment::variable;
         let endpoint = url.resolve(environment).map_err(Error::new)?;
-        let route =
-            Route::new(&manager.resolver, proxy.as_ref(), environment).map_err(Error::new)?;
+        let dialer = Dialer::new(&manager.resolver);
+        let route = Route::new(&dialer, proxy.as_ref(), environment).map_err(Error::new)?;
         let authorization = match token_file {
             Some(file) => {
                 let token = files::read_token(&manager.fleet().base.join(file))?;
@@ -329,14 +329,7 @@ impl Export {
             let part = whole_lines(&outbox.text, outbox.part_bytes);
             let len = part.len();
             let line_count = part.lines().count();
-            let post = Post {
-                method: "POST",
-                url: &endpoint.url,
-                headers: &headers,
-                body: part.as_bytes(),
-                timeout: *timeout,
-                refusals: REFUSALS,
-            };
+            let post = Post::new(&endpoint.url, &headers, part.as_bytes(), *timeout, REFUSALS);
             let outcome = route
                 .post(post)
                 .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));

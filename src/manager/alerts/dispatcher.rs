@@ -15,8 +15,8 @@ use crate::manager::shared::Shared;
 use crate::model::alert::{AlertRule, Subject, TimedCondition};
 use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
-use crate::net::delivery::{Attempt, Receipt, deliver};
-use crate::net::http::DeliveryError;
+use crate::net::delivery::{Attempt, Receipt, deliver_with};
+use crate::net::http::{DeliveryError, Dialer};
 use crate::sys::clock;
 use crate::sys::environment;
 use crate::sys::files::StateFile;
@@ -157,7 +157,9 @@ impl Running {
     /// Runs the delivery thread until the receiver is removed from the fleet file.
     fn run(&self, manager: &Shared) {
         let send = |rule: &AlertRule, attempt: &Attempt| {
-            deliver(&manager.resolver, rule, attempt, &manager.fleet().base)
+            let mut dialer = Dialer::new(&manager.resolver);
+            dialer.is_offline = lock(&self.receiver).is_offline;
+            deliver_with(&dialer, rule, attempt, &manager.fleet().base)
         };
         while !*lock(&self.stopped) {
             let generation = self.notifier.generation();

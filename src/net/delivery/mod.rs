@@ -22,7 +22,7 @@ use crate::base::units::HttpUrl;
 use crate::model::alert::{
     AlertRule, DeliveryMethod, Endpoint, MailSettings, Notification, PayloadFormat,
 };
-use crate::net::http::DeliveryError;
+use crate::net::http::{DeliveryError, Dialer};
 use crate::net::resolve::Resolver;
 use crate::sys::{environment, files};
 
@@ -99,12 +99,22 @@ pub fn deliver(
     attempt: &Attempt,
     dir: &Path,
 ) -> Result<Receipt, DeliveryError> {
-    Delivery { resolver, rule, dir, environment: &environment::variable }.run(attempt)
+    deliver_with(&Dialer::new(resolver), rule, attempt, dir)
+}
+
+/// Like [`deliver`], but connects with `dialer`.
+pub(crate) fn deliver_with<'a>(
+    dialer: &'a Dialer<'a>,
+    rule: &'a AlertRule,
+    attempt: &Attempt,
+    dir: &'a Path,
+) -> Result<Receipt, DeliveryError> {
+    Delivery { dialer, rule, dir, environment: &environment::variable }.run(attempt)
 }
 
 /// The settings and context of one delivery.
 struct Delivery<'a> {
-    resolver: &'a Resolver,
+    dialer: &'a Dialer<'a>,
     rule: &'a AlertRule,
     dir: &'a Path,
     environment: Environment<'a>,
@@ -129,7 +139,7 @@ impl Delivery<'_> {
             DeliveryMethod::Mail(mail) => {
                 return self.send_mail(mail, attempt).map_err(|failed| {
                     let server = mail.server.origin();
-                    failed.reworded(|text| {
+                    self.dialer.record_failure(failed).reworded(|text| {
                         format!(
                             "mail through {server}: {}",
                             mail.server.conceal(text, self.environment)
@@ -142,7 +152,7 @@ impl Delivery<'_> {
     }
 
     fn route(&self) -> Result<Route<'_>> {
-        Route::new(self.resolver, self.rule.proxy.as_ref(), self.environment).map_err(Error::new)
+        Route::new(self.dialer, self.rule.proxy.as_ref(), self.environment).map_err(Error::new)
     }
 
     fn read_webhook_file(&self, file: &str, format: &PayloadFormat) -> Result<Endpoint<HttpUrl>> {

@@ -11,8 +11,7 @@ use crate::base::units::HostPort;
 use crate::model::alert::{ProxyUrl, UrlTemplate};
 use crate::net::connection::Connection;
 use crate::net::http::proxy::Proxy;
-use crate::net::http::{self, DeliveryError, Post, Retry};
-use crate::net::resolve::Resolver;
+use crate::net::http::{DeliveryError, Dialer, Post, Retry};
 use crate::sys::clock;
 
 const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"];
@@ -20,7 +19,7 @@ const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", 
 /// Connects to servers, either directly or through the proxy that is configured for an alert
 /// receiver or an export.
 pub(crate) struct Route<'a> {
-    resolver: &'a Resolver,
+    dialer: &'a Dialer<'a>,
     environment: Environment<'a>,
     proxy: Option<(Proxy, &'a UrlTemplate<ProxyUrl>)>,
 }
@@ -32,7 +31,7 @@ impl<'a> Route<'a> {
     ///
     /// Fails if the proxy's URL refers to an environment variable that is missing or invalid.
     pub(crate) fn new(
-        resolver: &'a Resolver,
+        dialer: &'a Dialer<'a>,
         proxy: Option<&'a UrlTemplate<ProxyUrl>>,
         environment: Environment<'a>,
     ) -> Result<Route<'a>, String> {
@@ -40,7 +39,7 @@ impl<'a> Route<'a> {
             Some(url) => Some((Proxy::new(&url.resolve(environment)?), url)),
             None => None,
         };
-        Ok(Route { resolver, environment, proxy })
+        Ok(Route { dialer, environment, proxy })
     }
 
     pub(super) fn is_proxied(&self) -> bool {
@@ -50,8 +49,8 @@ impl<'a> Route<'a> {
     /// Sends an HTTP request.
     pub(crate) fn post(&self, post: Post<'_>) -> Result<(), DeliveryError> {
         let outcome = match &self.proxy {
-            Some((proxy, _)) => proxy.post(self.resolver, post),
-            None => post.send(self.resolver),
+            Some((proxy, _)) => proxy.post(self.dialer, post),
+            None => post.send_with(self.dialer),
         };
         outcome.map_err(|failed| match failed.retry {
             // These errors come from the server itself, so the direct connection works. Don't add
@@ -69,9 +68,11 @@ impl<'a> Route<'a> {
     ) -> Result<Connection, String> {
         let outcome = match &self.proxy {
             Some((proxy, url)) => proxy
-                .open_tunnel(self.resolver, server, timeout)
+                .open_tunnel(self.dialer, server, timeout)
                 .map_err(|error| format!("through proxy {}: {error}", url.origin())),
-            None => http::connect(self.resolver, server, clock::mono().after(timeout))
+            None => self
+                .dialer
+                .connect(server, clock::mono().after(timeout))
                 .map_err(|error| format!("{error}; check the host, the port and the firewall")),
         };
         outcome.map_err(|error| self.explain(&error))

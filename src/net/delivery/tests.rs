@@ -63,19 +63,31 @@ fn post(
     message: Notification,
     answer: fn(&Request) -> u16,
 ) -> (Result<Receipt, DeliveryError>, Vec<Request>) {
+    post_with_reply(object, message, move |request| (answer(request), String::new()))
+}
+
+/// Like [`post`], but `answer` also gives the body of each reply.
+fn post_with_reply(
+    object: &str,
+    message: Notification,
+    answer: impl Fn(&Request) -> (u16, String) + Send + 'static,
+) -> (Result<Receipt, DeliveryError>, Vec<Request>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     let server = thread::spawn(move || {
         let mut requests = Vec::new();
         for mut stream in listener.incoming().map(Result::unwrap) {
             let Some(request) = Request::read(&stream) else { break };
-            write!(stream, "HTTP/1.1 {} X\r\nContent-Length: 0\r\n\r\n", answer(&request)).unwrap();
+            let (status, body) = answer(&request);
+            let reply =
+                format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+            stream.write_all(reply.as_bytes()).unwrap();
             requests.push(request);
         }
         requests
     });
     let outcome = Delivery {
-        resolver: &Resolver::default(),
+        dialer: &Dialer::new(&Resolver::default()),
         rule: &rule(&object.replace("SERVER", &addr.to_string())),
         dir: Path::new("/"),
         environment: &|name| environment(addr, name),
@@ -231,5 +243,128 @@ fn the_templates_in_the_reference_match_their_services() {
         assert_eq!(matrix.headers("Authorization"), ["Bearer t0ken"]);
         assert_eq!(matrix.json().field("msgtype"), Ok("m.text".to_string()));
         assert!(matrix.json().field::<String>("body").unwrap().ends_with(&text));
+    }
+}
+
+#[test]
+fn a_refusal_is_quoted_in_one_short_line() {
+    let moved = r#"{"description":"moved","parameters":{"migrate_to_chat_id":-1005550001111}}"#;
+    for (reply, expected) in [
+        (moved.to_string(), format!(": {moved}")),
+        ("no\r\n  such\u{1b} room\n".to_string(), r": no such\x1b room".to_string()),
+        ("<html><title>Blocked</title><p>x".to_string(), ": Blocked".to_string()),
+        ("<html><title>400 Bad Request</title>".to_string(), String::new()),
+        ("é".repeat(3_000), format!(": {}…", "é".repeat(100))),
+    ] {
+        let keys = r#""webhook":"http://SERVER/bot1:k/sendMessage?chat_id=-555","body":"telegram""#;
+        let (outcome, _) =
+            post_with_reply(&receiver(keys), example(), move |_| (400, reply.clone()));
+        let error = outcome.unwrap_err().error.to_string();
+        assert!(error.contains(&format!("answered 400 Bad Request{expected}; ")), "{error}");
+    }
+}
+
+#[test]
+fn a_refusal_that_repeats_the_request_shows_no_secret() {
+    for keys in [
+        r#""webhook":"http://SERVER/s3cr","body":"ntfy""#,
+        r#""webhook":"http://SERVER/v2/enqueue?routing_key=s3cr","body":"pagerduty""#,
+        r#""webhook":"http://SERVER/hook/s3cr/x""#,
+        r#""webhook":"http://SERVER/","headers":{"X-Key":"s3cr"}"#,
+        r#""webhook":"http://SERVER/","body":"key=s3cr&text={{text}}""#,
+    ] {
+        let (outcome, _) = post_with_reply(&receiver(keys), example(), |request| {
+            let sent = format!("{} {}", request.head.join(" "), request.body);
+            let at = sent.find("s3cr").unwrap();
+            (403, format!("rejected {}", &sent[at..at + 4]))
+        });
+        let error = outcome.unwrap_err().error.to_string();
+        assert!(error.contains("rejected ***"), "{keys}: {error}");
+    }
+}
+
+#[test]
+fn a_teams_connector_reports_failure_behind_status_200() {
+    let failure = "Webhook message delivery failed with error: Microsoft Teams endpoint returned";
+    let later = Some(Retry::After(std::time::Duration::ZERO));
+    for (form, reply, expected) in [
+        ("teams", "1".to_string(), None),
+        ("teams", "ok".to_string(), None),
+        ("teams", format!("{failure} HTTP error 429 with ContextId x"), later),
+        ("teams", format!("{failure} HTTP error 413"), Some(Retry::Shorter)),
+        ("{{text}}", format!("{failure} nothing"), later),
+    ] {
+        let keys = format!(r#""webhook":"http://SERVER/webhookb2/x","body":"{form}""#);
+        let (outcome, _) =
+            post_with_reply(&receiver(&keys), example(), move |_| (200, reply.clone()));
+        assert_eq!(outcome.err().map(|failed| failed.retry), expected, "{form}");
+    }
+}
+
+#[test]
+fn discord_is_asked_to_confirm_a_message() {
+    for (query, expected) in [
+        ("", "?wait=true"),
+        ("?thread_id=7", "?thread_id=7&wait=true"),
+        ("?wait=true", "?wait=true"),
+    ] {
+        let keys = format!(r#""webhook":"http://SERVER/x{query}","body":"discord""#);
+        let (_, requests) = post(&receiver(&keys), example(), |_| 200);
+        assert_eq!(requests[0].head[0], format!("POST /x{expected} HTTP/1.1"));
+    }
+}
+
+#[test]
+fn an_explicit_content_type_decides_how_a_template_is_escaped() {
+    let mut message = message(&[DOWN]);
+    message.events[0].text = "A&B+\"<é".to_string();
+    for (content_type, template, expected) in [
+        ("Application/X-WWW-Form-Urlencoded", "t={{text}}", "t=A%26B%2B%22%3C%C3%A9"),
+        ("application/vnd.api+json; charset=utf-8", "'{{text}}'", r#"'A&B+\"<é'"#),
+        ("text/xml", "<t>{{text}}</t>", "<t>A&amp;B+&quot;&lt;é</t>"),
+        ("text/plain", "[alert] {{text}}", "[alert] A&B+\"<é"),
+    ] {
+        let keys = format!(
+            r#""webhook":"http://SERVER/","body":"{template}","headers":{{"content-type":"{content_type}"}}"#
+        );
+        let (_, requests) = post(&receiver(&keys), message.clone(), |_| 200);
+        assert_eq!(requests[0].body, expected);
+    }
+}
+
+#[test]
+fn a_link_that_the_service_rejects_is_left_out() {
+    for form in ["alertmanager", "pagerduty", "teams", "ntfy", "discord", "{{url}}"] {
+        let mut message = message(&[DOWN]);
+        message.events[0].url = Some("http://odd/".to_string());
+        let url = "http://SERVER/api/v2/alerts/v2/enqueue?routing_key=k";
+        let keys = format!(r#""webhook":"{url}","body":"{form}""#);
+        let refuse_link = |request: &Request| if request.body.contains("odd") { 422 } else { 200 };
+        let (outcome, requests) = post(&receiver(&keys), message.clone(), refuse_link);
+        assert_eq!((outcome, requests.len()), (Ok(Receipt::default()), 2), "{form}");
+        // Any other failure may have delivered the message.
+        assert_eq!(post(&receiver(&keys), message, |_| 504).1.len(), 1, "{form}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_retry_goes_to_another_address() {
+    for keys in [
+        r#""webhook":"http://two.example:PORT/""#,
+        r#""webhook":"http://elsewhere.example/","proxy":"http://two.example:PORT""#,
+        r#""smtp":"smtp://two.example:PORT","from":"a@h","to":["b@h"]"#,
+    ] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let ips = ["127.0.0.1".parse().unwrap(), "127.0.0.2".parse().unwrap()];
+        let resolver = Resolver::with(move |_| Ok(ips.to_vec()));
+        let server = thread::spawn(move || drop(listener.accept()));
+        let rule = rule(&receiver(&keys.replace("PORT", &port.to_string())));
+        deliver(&resolver, &rule, &example().into(), Path::new("/")).unwrap_err();
+        server.join().unwrap();
+        let address = format!("two.example:{port}").parse().unwrap();
+        let addrs = resolver.resolve(&address, crate::sys::clock::mono()).unwrap();
+        assert_eq!(addrs[0].ip(), ips[1], "{keys}");
     }
 }

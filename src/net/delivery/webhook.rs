@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use super::webhook_formats::{build_requests, is_pushover};
-use crate::base::secret::{Credentials, SecretHeader};
+use super::webhook_formats::{WebhookRequest, build_requests, is_pushover};
+use crate::base::error::ErrorKind;
+use crate::base::secret::{Credentials, RequestPart, SecretHeader};
 use crate::base::units::{HttpUrl, percent_encode};
 use crate::model::alert::{Endpoint, Notification, PayloadFormat};
-use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
+use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry, secrets_in};
 
 /// The status codes from 400 to 499.
 static CLIENT_ERRORS: [u16; 100] = {
@@ -35,35 +36,25 @@ impl Webhook {
     /// Builds the HTTP requests for `message`, and calls `send` for each one. The callback is
     /// responsible for using a proxy if necessary.
     ///
-    /// If the receiver rejects the content of a request, the remaining requests are still sent and
-    /// the last rejection is returned. Any other error is returned immediately.
+    /// A request that is rejected as invalid is repeated without its link. If the receiver still
+    /// rejects its content, the remaining requests are sent and the last rejection is returned. Any
+    /// other error is returned immediately.
     pub(crate) fn post(
         &self,
         message: &Notification,
         send: &dyn Fn(Post<'_>) -> Result<(), DeliveryError>,
     ) -> Result<(), DeliveryError> {
-        let authorization =
-            self.endpoint.credentials.as_ref().map(Credentials::basic_authorization);
         let mut outcome = Ok(());
-        for request in build_requests(message, &self.endpoint.url, &self.format) {
-            let mut headers = vec![("Content-Type", request.content_type)];
-            if let Some(authorization) = &authorization {
-                headers.push(("Authorization", authorization.expose()));
+        for (index, request) in self.requests(message).iter().enumerate() {
+            let mut result = self.send_request(request, message, send);
+            if result.as_ref().is_err_and(|failed| failed.error.kind() == ErrorKind::InvalidRequest)
+            {
+                let plain = self.requests(&self.without_links(message)).swap_remove(index);
+                if plain != *request {
+                    result = self.send_request(&plain, message, send);
+                }
             }
-            for custom in &self.headers {
-                headers.retain(|(name, _)| !name.eq_ignore_ascii_case(&custom.name));
-                headers.push((&custom.name, custom.value.expose()));
-            }
-            let matrix_url = matrix_transaction(&request.url, message);
-            let post = Post {
-                method: if matrix_url.is_some() { "PUT" } else { "POST" },
-                url: matrix_url.as_ref().unwrap_or(&request.url),
-                headers: &headers,
-                body: request.body.as_bytes(),
-                timeout: self.timeout,
-                refusals: refusals(&self.format, &request.url),
-            };
-            match send(post) {
+            match result {
                 // Continue after a rejected event, so that it doesn't block the remaining ones.
                 Err(error) if matches!(error.retry, Retry::Shorter | Retry::SkipMessage) => {
                     outcome = Err(error);
@@ -72,6 +63,67 @@ impl Webhook {
             }
         }
         outcome
+    }
+
+    fn requests(&self, message: &Notification) -> Vec<WebhookRequest> {
+        let mut headers = self.headers.iter();
+        let content_type = headers.rfind(|header| header.name.eq_ignore_ascii_case("Content-Type"));
+        let content_type = content_type.map(|header| header.value.expose());
+        build_requests(message, &self.endpoint.url, &self.format, content_type)
+    }
+
+    /// Returns `message` without the links that a service may validate. In `json` they are only data.
+    fn without_links(&self, message: &Notification) -> Notification {
+        let mut message = message.clone();
+        if self.format != PayloadFormat::Json {
+            message.events.iter_mut().for_each(|event| event.url = None);
+        }
+        message
+    }
+
+    fn send_request(
+        &self,
+        request: &WebhookRequest,
+        message: &Notification,
+        send: &dyn Fn(Post<'_>) -> Result<(), DeliveryError>,
+    ) -> Result<(), DeliveryError> {
+        let Endpoint { url, credentials } = &self.endpoint;
+        let authorization = credentials.as_ref().map(Credentials::basic_authorization);
+        let mut headers = vec![("Content-Type", request.content_type)];
+        if let Some(authorization) = &authorization {
+            headers.push(("Authorization", authorization.expose()));
+        }
+        for custom in &self.headers {
+            headers.retain(|(name, _)| !name.eq_ignore_ascii_case(&custom.name));
+            headers.push((&custom.name, custom.value.expose()));
+        }
+        // Some formats move parts of the URL into the body.
+        let mut secrets = secrets_in(url).to_vec();
+        if let PayloadFormat::Template(template) = &self.format {
+            secrets.push(RequestPart::Body(template));
+        }
+        let is_teams = self.format == PayloadFormat::Teams || url.target.starts_with("/webhookb2/");
+        let matrix_url = matrix_transaction(&request.url, message);
+        send(Post {
+            method: if matrix_url.is_some() { "PUT" } else { "POST" },
+            url: matrix_url.as_ref().unwrap_or(&request.url),
+            headers: &headers,
+            body: request.body.as_bytes(),
+            timeout: self.timeout,
+            refusals: refusals(&self.format, &request.url),
+            secrets: &secrets,
+            hidden_status: is_teams.then_some(teams_connector_status),
+        })
+    }
+}
+
+/// Returns the status of the failure that a Teams connector describes in the body of a 200 (see
+/// "Rate limiting for connectors" in its documentation).
+fn teams_connector_status(reply: &str) -> Option<u16> {
+    const BAD_GATEWAY: u16 = 502;
+    match reply.split_once("endpoint returned HTTP error ") {
+        Some((_, rest)) => rest.get(..3)?.parse().ok(),
+        None => reply.contains("delivery failed").then_some(BAD_GATEWAY),
     }
 }
 

@@ -7,9 +7,10 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use crate::base::html::Html;
 use crate::base::json::{self, Field, Object};
 use crate::base::text;
-use crate::base::units::{HttpUrl, timestamp};
+use crate::base::units::{HttpUrl, percent_encode, timestamp};
 use crate::model::alert::{
     AlertEvent, Condition, EventKind, Labels, Notification, PayloadFormat, Subject,
 };
@@ -21,6 +22,8 @@ const NTFY_BYTES_MAX: usize = 3_500;
 const NTFY_TITLE_BYTES_MAX: usize = 250;
 /// Maximum length of a PagerDuty summary (see "Send an Alert Event" in its documentation).
 const SUMMARY_LEN_MAX: usize = 1_024;
+/// Maximum length of the source in a PagerDuty event.
+const SOURCE_LEN_MAX: usize = 255;
 /// Maximum length of the manager's name in a PagerDuty deduplication key. The key is limited to 255
 /// characters, of which up to 140 are needed to identify the affected target or agent.
 const KEY_MANAGER_LEN_MAX: usize = 100;
@@ -117,12 +120,18 @@ pub struct WebhookRequest {
 }
 
 /// Builds the requests that deliver `message` to `url`. PagerDuty needs one request per event;
-/// every other format needs exactly one.
+/// every other format needs exactly one. `content_type` is the user's own `Content-Type`, if any.
 pub fn build_requests(
     message: &Notification,
     url: &HttpUrl,
     payload_format: &PayloadFormat,
+    content_type: Option<&str>,
 ) -> Vec<WebhookRequest> {
+    let default_type = match payload_format {
+        PayloadFormat::Template(template) if !is_json(template) => TEXT,
+        _ => JSON,
+    };
+    let content_type = content_type.unwrap_or(default_type);
     let mut url = url.clone();
     let bodies = match payload_format {
         PayloadFormat::Json => vec![message.json()],
@@ -152,15 +161,19 @@ pub fn build_requests(
         PayloadFormat::Alertmanager => vec![alertmanager(message)],
         PayloadFormat::Template(template) if is_for_pushover(&url, template) => {
             let fields = take_query_as_fields(&mut url);
-            vec![prepend_fields(&fields, &fill(template, message))]
+            vec![prepend_fields(&fields, &fill(template, message, content_type))]
         }
-        PayloadFormat::Template(template) => vec![fill(template, message)],
+        PayloadFormat::Template(template) => vec![fill(template, message, content_type)],
     };
-    let content_type = match payload_format {
-        PayloadFormat::Template(template) if !is_json(template) => TEXT,
-        _ => JSON,
-    };
-    bodies.into_iter().map(|body| WebhookRequest { url: url.clone(), content_type, body }).collect()
+    // Without `wait`, Discord confirms a message before it has tried to save it.
+    let is_discord =
+        [payload_format, &PayloadFormat::detect(&url)].contains(&&PayloadFormat::Discord);
+    if is_discord && !url.target.contains("wait=") {
+        let separator = if url.target.contains('?') { '&' } else { '?' };
+        url.target = format!("{}{separator}wait=true", url.target).into();
+    }
+    let request = |body| WebhookRequest { url: url.clone(), content_type: default_type, body };
+    bodies.into_iter().map(request).collect()
 }
 
 /// Returns whether `template` is a JSON request for Pushover, in which case the URL's query must be
@@ -201,14 +214,16 @@ pub(super) fn title(message: &Notification) -> String {
 /// Builds a chat message with the title followed by one line per event.
 fn chat(message: &Notification, format: ChatFormat) -> String {
     let text = defuse_links(&format!("{}\n{}", title(message), message.text()));
-    let (last_line, suffix) = match (message.url(), format.link_suffix) {
+    // A link must leave room for the text.
+    let url = message.url().filter(|url| url.len() <= format.len_max / 4);
+    let (last_line, suffix) = match (url, format.link_suffix) {
         (None, _) => (String::new(), format.suffix.to_string()),
         (Some(url), None) => (format!("\n{url}"), format.suffix.to_string()),
         (Some(url), Some([before, after])) => {
             (String::new(), format!("{before}{}{after}", json::quote(url)))
         }
     };
-    let len_max = format.len_max.saturating_sub(last_line.len()).max(1);
+    let len_max = format.len_max - last_line.len();
     let text = escape_and_truncate(&text, len_max, format.escape) + &last_line;
     let quoted = match format.line_separator {
         Some(separator) => text.lines().map(json::quote).collect::<Vec<_>>().join(separator),
@@ -315,7 +330,7 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
                 "summary",
                 &escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from),
             )
-            .str("source", &source)
+            .str("source", text::truncate(&source, SOURCE_LEN_MAX))
             .str("severity", severity)
             .str("timestamp", &timestamp(event.is.since));
         });
@@ -417,10 +432,10 @@ fn is_json(template: &str) -> bool {
     template.starts_with('[') || template.starts_with('{') && !template.starts_with("{{")
 }
 
-/// Substitutes the placeholders in a template. Unknown placeholders are left unchanged. In a JSON
-/// template, every value except `{{json}}` is escaped for use inside a string.
-fn fill(template: &str, message: &Notification) -> String {
-    let is_json = is_json(template);
+/// Substitutes the placeholders in a template. Unknown placeholders are left unchanged. Values are
+/// escaped as `content_type` requires: in JSON, all but `{{json}}` for use inside a string.
+fn fill(template: &str, message: &Notification, content_type: &str) -> String {
+    let media_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     let mut out = String::new();
     let mut rest = template;
     while let Some((before, after)) = rest.split_once("{{") {
@@ -432,8 +447,15 @@ fn fill(template: &str, message: &Notification) -> String {
             rest = after;
             continue;
         };
-        let quoted = json::quote(&value);
-        out += if is_json && name != "json" { &quoted[1..quoted.len() - 1] } else { &value };
+        match media_type.rsplit(['/', '+']).next() {
+            Some("json" | "x-ndjson") if name != "json" => {
+                let quoted = json::quote(&value);
+                out += &quoted[1..quoted.len() - 1];
+            }
+            Some("x-www-form-urlencoded") => out += &percent_encode(&value),
+            Some("xml" | "html") => out += &Html::text(value).into_string(),
+            _ => out += &value,
+        }
         rest = after_name;
     }
     out + rest
@@ -476,7 +498,7 @@ pub(super) mod tests {
 
     fn posted(message: &Notification, form: &PayloadFormat) -> WebhookRequest {
         let url = "http://10.0.0.2:8080/ops?chat_id=-1001&parse_mode=HTML&routing_key=01234567890123456789012345678901";
-        build_requests(message, &url.parse().unwrap(), form).remove(0)
+        build_requests(message, &url.parse().unwrap(), form, None).remove(0)
     }
 
     /// A message of one event with this text.
@@ -643,7 +665,7 @@ pub(super) mod tests {
         let past = up.replace(r#""kind":"up""#, r#""kind":"down""#);
         let url = "http://h/v2/enqueue?routing_key=x".parse().unwrap();
         let pages = |events: &[&str]| -> Vec<(String, String)> {
-            let posts = build_requests(&message(events), &url, &PayloadFormat::PagerDuty);
+            let posts = build_requests(&message(events), &url, &PayloadFormat::PagerDuty, None);
             let bodies = posts.iter().map(|post| parse(post.body.as_bytes()).unwrap());
             let text = |body: &Value<'_>, key| text_at(body, key, 255);
             bodies.map(|body| (text(&body, "event_action"), text(&body, "dedup_key"))).collect()
@@ -760,7 +782,7 @@ pub(super) mod tests {
             (PayloadFormat::Alertmanager, r#""generatorURL":""#, "\""),
         ] {
             let webhook = "https://example.org/hook".parse().unwrap();
-            let body = build_requests(&message, &webhook, &form).remove(0).body;
+            let body = build_requests(&message, &webhook, &form, None).remove(0).body;
             assert!(body.contains(&format!("{before}{URL}{after}")), "{form:?}: {body}");
             parse(body.as_bytes()).expect(&body);
         }
@@ -855,7 +877,7 @@ pub(super) mod tests {
             (PayloadFormat::Ntfy, "http://10.0.0.2:8080/"),
             (PayloadFormat::Slack, "http://10.0.0.2:8080/ops"),
         ] {
-            assert_eq!(build_requests(&example(), &url, &form)[0].url.to_string(), expected);
+            assert_eq!(build_requests(&example(), &url, &form, None)[0].url.to_string(), expected);
         }
     }
 

@@ -4,22 +4,24 @@
 use std::io;
 use std::time::Duration;
 
+use super::Dialer;
 use super::exchange::{self, ClientRequest, ExchangeError};
 use super::message::{Headers, MessageError};
 use super::reply::reason_phrase;
-use crate::base::error::{Context, Error, Result, tidy_os_message};
-use crate::base::units::{
-    HostPort, HttpUrl, format_duration, micros, parse_http_date, parse_seconds,
-};
-use crate::model::{Mono, Wall};
+use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
+use crate::base::secret::{RequestPart, redactor_for};
+use crate::base::text;
+use crate::base::units::{HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
+use crate::model::Wall;
 use crate::net::connection::Connection;
-use crate::net::dial::dial_once;
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 
-/// How long to wait for the rest of an error response, which may contain a retry delay.
+/// How long to wait for the rest of an error response, which may contain a reason and a retry delay.
 const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(1);
 const ERROR_BODY_BYTES_MAX: usize = 8 * 1024;
+/// Maximum length of the reply that an error message quotes.
+const QUOTE_BYTES_MAX: usize = 200;
 /// The host that serves the output of Google Apps Script.
 const APPS_SCRIPT_OUTPUT: &str = "script.googleusercontent.com";
 /// Maximum retry delay that a server can request.
@@ -55,7 +57,8 @@ pub struct DeliveryError {
 impl DeliveryError {
     /// Returns the same error with `reword` applied to its message.
     pub(crate) fn reworded(self, reword: impl FnOnce(&str) -> String) -> DeliveryError {
-        DeliveryError { error: Error::new(reword(&self.error.to_string())), retry: self.retry }
+        let error = Error::with_kind(self.error.kind(), reword(&self.error.to_string()));
+        DeliveryError { error, retry: self.retry }
     }
 }
 
@@ -91,8 +94,8 @@ impl PermanentStatuses {
 ///
 /// # Errors
 ///
-/// Fails unless the server returns a 2xx status. The message includes neither the URL's path nor
-/// any text from the server, since both may contain secrets.
+/// Fails unless the server returns a 2xx status. The message quotes the start of the reply, without
+/// anything that it repeats of the URL's path and the headers, which may contain secrets.
 pub fn post(
     resolver: &Resolver,
     url: &HttpUrl,
@@ -101,7 +104,7 @@ pub fn post(
     timeout: Duration,
     refusals: PermanentStatuses,
 ) -> Result<(), DeliveryError> {
-    Post { method: "POST", url, headers, body, timeout, refusals }.send(resolver)
+    Post::new(url, headers, body, timeout, refusals).send(resolver)
 }
 
 /// A request that delivers a message, and the rules for interpreting its response.
@@ -114,13 +117,36 @@ pub(crate) struct Post<'a> {
     pub(crate) body: &'a [u8],
     pub(crate) timeout: Duration,
     pub(crate) refusals: PermanentStatuses,
+    /// The secrets in the body, which must not be quoted from a reply.
+    pub(crate) secrets: &'a [RequestPart<'a>],
+    /// For a service that reports failures with a 2xx status: returns the status that the body of
+    /// such a reply stands for, or `None` if the request succeeded.
+    pub(crate) hidden_status: Option<fn(&str) -> Option<u16>>,
 }
 
-impl Post<'_> {
+impl<'a> Post<'a> {
+    /// Creates a `POST` without secrets in its body, for a service that uses HTTP's statuses.
+    pub(crate) fn new(
+        url: &'a HttpUrl,
+        headers: &'a [(&'a str, &'a str)],
+        body: &'a [u8],
+        timeout: Duration,
+        refusals: PermanentStatuses,
+    ) -> Post<'a> {
+        let method = "POST";
+        Post { method, url, headers, body, timeout, refusals, secrets: &[], hidden_status: None }
+    }
+
     /// Sends the request directly to its server, as described for [`post`].
     pub(crate) fn send(self, resolver: &Resolver) -> Result<(), DeliveryError> {
-        let connection = connect(resolver, &self.url.address, clock::mono().after(self.timeout));
+        self.send_with(&Dialer::new(resolver))
+    }
+
+    /// Like [`Post::send`], but connects with `dialer`.
+    pub(crate) fn send_with(self, dialer: &Dialer<'_>) -> Result<(), DeliveryError> {
+        let connection = dialer.connect(&self.url.address, clock::mono().after(self.timeout));
         self.send_on(connection, &self.url.target, &format!("post to {}", self.url.origin()))
+            .map_err(|failed| dialer.record_failure(failed))
     }
 
     /// Sends the HTTP request on `connection`, with `target` in the request line.
@@ -144,34 +170,54 @@ impl Post<'_> {
             body,
         };
         let response = connection
-            .and_then(|connection| deliver(connection, self.url, request, self.timeout))
+            .and_then(|connection| deliver(connection, self, request))
             .context(|| error_context.to_string())?;
-        let status = response.status;
-        if status / 100 == 2 || is_apps_script_receipt(&response) {
-            return Ok(());
+        let reply = String::from_utf8_lossy(&response.body);
+        let status = match response.status {
+            200..=299 => self.hidden_status.and_then(|find| find(&reply)),
+            _ if is_apps_script_receipt(&response) => None,
+            status => Some(status),
+        };
+        let Some(status) = status else { return Ok(()) };
+
+        let answer = format!("{} {}", response.status, reason_phrase(response.status));
+        let mut text = format!("{error_context}: answered {}", answer.trim_end());
+        let quote = self.quote(&reply);
+        if response.headers.get("location").is_some() {
+            text += &describe_redirect(&response, self.url);
+        } else if !answer.contains(&quote) {
+            text += &format!(": {quote}");
         }
-        let text = format!("{error_context}: answered {status} {}", reason_phrase(status));
-        let mut text = text.trim_end().to_string() + &describe_redirect(&response, self.url);
         if status == 407 {
             text += PROXY_LOGIN_HINT;
         }
+        let kind =
+            if matches!(status, 400 | 422) { ErrorKind::InvalidRequest } else { ErrorKind::Other };
         let retry = self.refusals.retry_policy(status, pause(&response, clock::wall()));
-        Err(DeliveryError { error: Error::new(text), retry })
+        Err(DeliveryError { error: Error::with_kind(kind, text), retry })
+    }
+
+    /// Returns one short line of `reply` that is safe to display. Of a web page, that is its title.
+    fn quote(self, reply: &str) -> String {
+        let headers = self.headers.iter().map(|&(name, value)| RequestPart::Header { name, value });
+        let parts = headers.chain(secrets_in(self.url)).chain(self.secrets.iter().copied());
+        let title = reply.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
+        let reply = redactor_for(parts).redact(title.unwrap_or(reply));
+        let line = reply.split_whitespace().collect::<Vec<_>>().join(" ");
+        let line = text::escape(&line);
+        let ellipsis = if line.len() > QUOTE_BYTES_MAX { "…" } else { "" };
+        format!("{}{ellipsis}", text::truncate(&line, QUOTE_BYTES_MAX))
     }
 }
 
-/// Opens a connection on which all I/O must finish before `deadline`.
-pub(crate) fn connect(
-    resolver: &Resolver,
-    address: &HostPort,
-    deadline: Mono,
-) -> Result<Connection, String> {
-    let stream = dial_once(resolver, address, deadline).outcome.map_err(|failure| failure.text)?;
-    Ok(Connection::new(stream))
+/// Returns the secret parts of a webhook's URL: its whole path, and the values in its query.
+pub(crate) fn secrets_in(url: &HttpUrl) -> [RequestPart<'_>; 2] {
+    let path = url.target.split('?').next().unwrap_or_default();
+    [RequestPart::Variable(path), RequestPart::Path(&url.target)]
 }
 
-/// The server's response to an HTTP request. The headers and body are read only if the status
-/// indicates an error.
+/// The server's response to an HTTP request. The headers and body are read only if they may
+/// describe an error.
 struct Receipt {
     status: u16,
     headers: Headers,
@@ -179,16 +225,15 @@ struct Receipt {
     body: Vec<u8>,
 }
 
-/// Starts TLS if `url` requires it, sends `request` and closes the connection.
+/// Starts TLS if the URL of `post` requires it, sends `request` and closes the connection.
 ///
-/// An error status is returned as a receipt, not as an error. `timeout` is only used in error
-/// messages, because the connection already has a deadline.
+/// An error status is returned as a receipt, not as an error.
 fn deliver(
     mut connection: Connection,
-    url: &HttpUrl,
+    post: Post<'_>,
     request: ClientRequest<'_>,
-    timeout: Duration,
 ) -> Result<Receipt, String> {
+    let Post { url, timeout, .. } = post;
     if url.is_secure {
         connection
             .start_trusted_tls(&url.address.host.to_string())
@@ -198,7 +243,7 @@ fn deliver(
         .map_err(|error| describe_exchange_error(&error, timeout))?;
 
     let mut body = Vec::new();
-    if response.status / 100 != 2 {
+    if response.status / 100 != 2 || post.hidden_status.is_some() {
         let stream = &mut response.connection().stream;
         stream.deadline = stream.deadline.min(clock::mono().after(ERROR_BODY_TIMEOUT));
         // Ignore read errors: the status is already known, so a truncated response is good enough.
@@ -241,12 +286,9 @@ fn location(response: &Receipt) -> Option<HttpUrl> {
     String::from_utf8_lossy(response.headers.get("location")?).parse().ok()
 }
 
-/// Describes a redirect as a suffix for an error message, or returns an empty string if there is no
-/// `Location` header. The new path is omitted because it may be a secret.
+/// Describes a redirect as a suffix for an error message. The new path is omitted because it may be
+/// a secret.
 fn describe_redirect(response: &Receipt, from: &HttpUrl) -> String {
-    if response.headers.get("location").is_none() {
-        return String::new();
-    }
     match location(response) {
         Some(url) if url.origin() != from.origin() => format!(": redirected to {}", url.origin()),
         _ => ": redirected to another path".to_string(),
@@ -362,12 +404,12 @@ mod tests {
             ("HTTP/1.1 304 Not Modified\r\n\r\n", Err("answered 304")),
             (
                 "HTTP/1.1 500 Internal Server Error\r\n\r\noops",
-                Err("answered 500 Internal Server Error"),
+                Err("answered 500 Internal Server Error: oops"),
             ),
             // What the server says may repeat the path, which may be a secret.
             (
                 "HTTP/1.1 404 No hook /hook\r\n\r\nno such hook: /hook",
-                Err("answered 404 Not Found"),
+                Err("answered 404 Not Found: no such ***: ***"),
             ),
             ("HTTP/1.1 599 x\r\n\r\n", Err("answered 599")),
             ("220 mail.example ESMTP\r\n", Err("expected HTTP")),

@@ -6,6 +6,7 @@
 
 pub mod access;
 mod client;
+mod dialer;
 pub(crate) mod exchange;
 pub(crate) mod message;
 pub(crate) mod proxy;
@@ -14,4 +15,5 @@ pub mod request;
 pub mod server;
 
 pub use client::{DeliveryError, PermanentStatuses, Retry, post};
-pub(crate) use client::{HOURLY, Post, connect};
+pub(crate) use client::{HOURLY, Post, secrets_in};
+pub(crate) use dialer::Dialer;

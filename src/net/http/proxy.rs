@@ -6,14 +6,14 @@
 use std::io::BufReader;
 use std::time::Duration;
 
-use super::client::{DeliveryError, PROXY_LOGIN_HINT, Post, connect, describe_exchange_error};
+use super::Dialer;
+use super::client::{DeliveryError, PROXY_LOGIN_HINT, Post, describe_exchange_error};
 use super::exchange::{self, ClientRequest, ExchangeError};
 use super::reply::reason_phrase;
 use crate::base::secret::{Credentials, Secret};
 use crate::base::units::HostPort;
 use crate::model::alert::{Endpoint, ProxyUrl, ServerUrl};
 use crate::net::connection::Connection;
-use crate::net::resolve::Resolver;
 use crate::sys::clock;
 
 /// An HTTP proxy, with its credentials.
@@ -32,27 +32,30 @@ impl Proxy {
     }
 
     /// Sends `post` through the proxy, which also resolves the server's name.
-    pub(crate) fn post(&self, resolver: &Resolver, post: Post<'_>) -> Result<(), DeliveryError> {
+    pub(crate) fn post(&self, dialer: &Dialer<'_>, post: Post<'_>) -> Result<(), DeliveryError> {
         let operation = format!("post to {} through proxy {}", post.url.origin(), self.address);
-        if post.url.is_secure {
-            let tunnel = self.open_tunnel(resolver, &post.url.address, post.timeout);
-            return post.send_on(tunnel, &post.url.target, &operation);
-        }
-        let mut headers = post.headers.to_vec();
-        headers.extend(self.authorization_header());
-        let connection = connect(resolver, &self.address, clock::mono().after(post.timeout));
-        Post { headers: &headers, ..post }.send_on(connection, &post.url.to_string(), &operation)
+        let outcome = if post.url.is_secure {
+            let tunnel = self.open_tunnel(dialer, &post.url.address, post.timeout);
+            post.send_on(tunnel, &post.url.target, &operation)
+        } else {
+            let mut headers = post.headers.to_vec();
+            headers.extend(self.authorization_header());
+            let connection = dialer.connect(&self.address, clock::mono().after(post.timeout));
+            let post = Post { headers: &headers, ..post };
+            post.send_on(connection, &post.url.to_string(), &operation)
+        };
+        outcome.map_err(|failed| dialer.record_failure(failed))
     }
 
     /// Returns a connection to `server` through the proxy. Its deadline is `timeout` from now.
     pub(crate) fn open_tunnel(
         &self,
-        resolver: &Resolver,
+        dialer: &Dialer<'_>,
         server: &HostPort,
         timeout: Duration,
     ) -> Result<Connection, String> {
         let deadline = clock::mono().after(timeout);
-        let mut connection = connect(resolver, &self.address, deadline)?;
+        let mut connection = dialer.connect(&self.address, deadline)?;
         let server = server.to_string();
         let mut headers = vec![("Connection", "keep-alive")];
         headers.extend(self.authorization_header());
@@ -108,6 +111,7 @@ mod tests {
 
     use super::*;
     use crate::net::http::{PermanentStatuses, Retry};
+    use crate::net::resolve::Resolver;
 
     const TIMEOUT: Duration = Duration::from_secs(60);
     const LOGIN: &str = "Proxy-Authorization: Basic bWU6YS9i";
@@ -128,15 +132,8 @@ mod tests {
 
     fn post(proxy: &Proxy, url: &str) -> Result<(), DeliveryError> {
         let refusals = PermanentStatuses { content: &[], everything: &[410] };
-        let post = Post {
-            method: "POST",
-            url: &url.parse().unwrap(),
-            headers: &[],
-            body: b"",
-            timeout: TIMEOUT,
-            refusals,
-        };
-        proxy.post(&Resolver::default(), post)
+        let url = url.parse().unwrap();
+        proxy.post(&Dialer::new(&Resolver::default()), Post::new(&url, &[], b"", TIMEOUT, refusals))
     }
 
     #[test]
@@ -153,7 +150,8 @@ mod tests {
         let (proxy, server) =
             proxy("HTTP/1.0 200 Connection established\r\nVia: x\r\n\r\n220 hello\r\n");
         let address = "[::1]:25".parse().unwrap();
-        let mut tunnel = proxy.open_tunnel(&Resolver::default(), &address, TIMEOUT).unwrap();
+        let mut tunnel =
+            proxy.open_tunnel(&Dialer::new(&Resolver::default()), &address, TIMEOUT).unwrap();
         let head = server.join().unwrap();
         assert_eq!(head[0], "CONNECT [::1]:25 HTTP/1.1");
         assert!(head.iter().any(|line| line == LOGIN), "{head:?}");

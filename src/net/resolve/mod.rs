@@ -147,6 +147,17 @@ impl Resolver {
         }
     }
 
+    /// Records that the server at `addr` did not work, so that it is tried last from now on.
+    pub(crate) fn avoid_address(&self, address: &HostPort, addr: SocketAddr) {
+        let Some(host) = dns_name(address) else { return };
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        let addrs = entry.addrs(address.port, clock::mono()).unwrap_or_default();
+        for other in addrs.into_iter().rev().filter(|other| *other != addr) {
+            entry.prefer(other);
+        }
+    }
+
     /// Returns whether the cached IP addresses for `address` have gone stale because lookups keep
     /// failing. Returns `false` if none are cached.
     pub(crate) fn is_stale(&self, address: &HostPort) -> bool {

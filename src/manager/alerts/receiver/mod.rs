@@ -37,7 +37,7 @@ use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification,
     PayloadFormat, Subject,
 };
-use crate::model::config::{Fleet, Selection};
+use crate::model::config::{BUILT_IN, Fleet, Selection};
 use crate::model::{Name, Wall};
 
 /// How long to keep retrying a message. After that, it is abandoned and a new one is built from the
@@ -91,6 +91,8 @@ pub struct Receiver {
     delivery: Delivery,
     /// Whether the message in flight was no longer true when the state was last observed.
     is_overtaken: bool,
+    /// Whether the manager's own line was down when the state was last observed.
+    pub(super) is_offline: bool,
     /// Whether deliveries are being rejected for a reason that is unlikely to go away by itself,
     /// such as a bad address. If so, the other receivers are notified of the failure.
     is_rejecting: bool,
@@ -192,6 +194,7 @@ impl Receiver {
         if self.disabled.is_some() {
             return;
         }
+        self.follow_own_line(source, now);
         let replaceable = self.state.in_flight.as_ref().filter(|_| !self.rule.tracks_messages());
         self.is_overtaken =
             replaceable.is_some_and(|message| self.comparison().is_overtaken(source, message, now));
@@ -285,6 +288,19 @@ impl Receiver {
             // None of the finished outages needs a notification, so mark them all as handled.
             self.state.ended_notified = last_outage_no;
             self.save_at = Some(now);
+        }
+    }
+
+    /// Records whether the manager's own line is down. Its return ends the wait for a retry, unless
+    /// the receiver has asked for that.
+    fn follow_own_line(&mut self, source: &impl AlertSource, now: Wall) {
+        let own = source.fact(&Subject::Agent(BUILT_IN.parse().expect("a valid name")));
+        let is_offline = own.is_some_and(|own| own.condition == Condition::UplinkDown);
+        let has_returned = std::mem::replace(&mut self.is_offline, is_offline) && !is_offline;
+        if has_returned && self.state.not_before.is_none() && !self.is_rejecting {
+            if let Delivery::Waiting { until } = &mut self.delivery {
+                *until = now;
+            }
         }
     }
 

@@ -4,6 +4,7 @@
 //! retried hourly, and immediately after a successful `alert test`.
 
 use super::{Delivery, RETRY_MAX, RETRY_MIN, Receiver};
+use crate::base::error::ErrorKind;
 use crate::base::units::format_age;
 use crate::model::Wall;
 use crate::model::alert::{Condition, DeliveryMethod, TimedCondition};
@@ -77,6 +78,12 @@ impl Receiver {
         let previous_failure = self.state.failing.take().filter(|_| !is_new_message);
         let since = previous_failure.as_ref().map_or(now, |(since, _)| *since);
         let text = match retry {
+            // A retry could succeed before the line is known to be back, with news that is stale by
+            // then. The line's return ends this wait.
+            Retry::After(_) if self.is_offline && error.kind() == ErrorKind::ConnectFailed => {
+                self.retry_at(now.after(RETRY_MAX));
+                error.to_string()
+            }
             Retry::After(pause) => {
                 let until = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
                 self.retry_at(until);

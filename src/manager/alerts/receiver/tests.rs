@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::base::error::Error;
+use crate::base::error::{Error, ErrorKind};
 use crate::base::json::{self, Field};
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
@@ -19,11 +19,11 @@ fn at(second: u64) -> Wall {
     Wall(1_000_000_000 + second * 1000)
 }
 
-/// Agents are those whose names begin with `agent`, and `host` is the manager.
+/// Agents are `local` and those whose names begin with `agent`, and `host` is the manager.
 fn subject(text: &str) -> Subject {
     match text {
         "host" => Subject::Manager(name(text)),
-        _ if text.starts_with("agent") => Subject::Agent(name(text)),
+        _ if text.starts_with("agent") || text == "local" => Subject::Agent(name(text)),
         _ => Subject::Target(name(text)),
     }
 }
@@ -133,6 +133,8 @@ enum Line {
     Works,
     /// The message does not arrive.
     Away,
+    /// The receiver is on the internet, and can't be connected to.
+    Cut,
     /// The message arrives, but its answer does not.
     Deaf,
 }
@@ -175,12 +177,15 @@ impl Play {
                     continue;
                 }
                 let message = self.receiver.begin_attempt(now).unwrap();
-                if self.line != Line::Away {
+                if matches!(self.line, Line::Works | Line::Deaf) {
                     mark_delivered.push(shown(&message));
                 }
                 self.tries.push((second, message));
                 let result = match self.line {
                     Line::Works => Ok(()),
+                    Line::Cut => {
+                        Err(Error::with_kind(ErrorKind::ConnectFailed, "timed out").into())
+                    }
                     _ => Err(DeliveryError { error: Error::new("refused"), retry: self.next }),
                 };
                 self.notices.extend(self.receiver.record_attempt(result, now));
@@ -190,7 +195,7 @@ impl Play {
         mark_delivered
     }
 
-    /// Makes one change. `restart` restarts the receiver; `away`, `deaf` and `back` change the
+    /// Makes one change. `restart` restarts the receiver; `away`, `cut`, `deaf` and `back` change the
     /// line; `db down` gives db a new state; `db muted` mutes it until `db heard` or a new state.
     fn change(&mut self, change: &str) {
         let (what, how) = change.split_once(' ').unwrap_or((change, ""));
@@ -205,6 +210,7 @@ impl Play {
                     Receiver::new(self.receiver.rule.clone(), self.receiver.part.clone(), kept);
             }
             ("away", _) => self.line = Line::Away,
+            ("cut", _) => self.line = Line::Cut,
             ("deaf", _) => self.line = Line::Deaf,
             ("back", _) => self.line = Line::Works,
             (what, "muted") => drop(self.world.muted.insert(subject(what))),
@@ -688,6 +694,17 @@ fn an_overtaken_message_is_replaced_at_its_next_attempt() {
     let expected = "32: db down<up, web down<up\n33: db up<down 24s\n999:";
     let tries = self::play(waiting(10), &format!("{script}\n{expected}")).tries;
     assert_eq!(tries[0].1, tries[3].1);
+}
+
+/// The line returns at second 40, which the manager learns six seconds later.
+#[test]
+fn a_message_that_needs_the_managers_line_waits_until_that_is_known_to_be_back() {
+    let start = "1 local uplink down:\n40 back:";
+    let end = "47: local connected<uplink down 45s\n999:";
+    play(chat(), &format!("0 cut:\n{start}\n46 local connected:\n{end}"));
+    // The verdict on the line may be wrong, and a receiver that has answered doesn't need it.
+    play(chat(), &format!("0 cut:\n{start}\n310:\n311: local uplink down<connected"));
+    play(chat(), &format!("0 away:\n{start}\n51: local uplink down<connected"));
 }
 
 #[test]
