@@ -1,12 +1,13 @@
 //! Simulates continual edits to the fleet file while targets fail, programs restart and agents are
 //! offline.
 //!
-//! The checks are that reports on past periods never change, that they include every announced
-//! outage, that the pages, API and badges agree with them, that renamed targets keep all their
+//! The checks are that reports on past periods never change, that they have the same outages as the
+//! alerts, that the pages, API and badges agree with them, that renamed targets keep all their
 //! results, and that no result counts for the wrong target.
 
 use std::time::Duration;
 
+use super::announced::{check_announced, span_of};
 use super::check::Violation;
 use super::devices::{Devices, check_results, is_device};
 use super::fleet::{AGENTS, Fleet, TARGETS};
@@ -41,6 +42,7 @@ struct Run {
     is_exact: bool,
     /// The periods in which a manager was disconnected from one of its agents.
     cuts: Vec<(usize, Span)>,
+    silences: Vec<Span>,
     /// Reports on past periods, each with the index of its manager.
     reports: Vec<(usize, Report)>,
 }
@@ -55,7 +57,13 @@ fn run_seed(seed: u64) -> CheckResult {
     fleet.save_fleet();
     let delay = Duration::from_millis(1);
     fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
-    let mut run = Run { fleet, is_exact: seed % 2 == 0, cuts: Vec::new(), reports: Vec::new() };
+    let mut run = Run {
+        fleet,
+        is_exact: seed % 2 == 0,
+        cuts: Vec::new(),
+        silences: Vec::new(),
+        reports: Vec::new(),
+    };
     run.play().map_err(|wrong| wrong.to_string())?;
     (0..run.fleet.managers.len()).try_for_each(|m| run.check(m))
 }
@@ -104,7 +112,10 @@ impl Run {
                 // should.
                 fleet.run_until(clock::mono().after(LOADED_WITHIN))?;
             }
-            9 => self.silence(m, now.after(away)),
+            9 => {
+                self.silence(m, now.after(away));
+                self.silences.push(Span { from: now, until: now.after(away) });
+            }
             _ => self.flip_target()?,
         }
         Ok(())
@@ -187,10 +198,24 @@ impl Run {
             .and_then(|()| {
                 announced.try_for_each(|event| self.check_reported(m, event, &report.outages))
             })
+            .and_then(|()| report.outages.iter().try_for_each(|of| self.check_announced(m, of)))
             .and_then(|()| check_pages(&report, manager))
             .and_then(|()| self.check_result_counts(&report, manager))
             .and_then(|()| devices_of(&report).try_for_each(check_results))
             .map_err(|wrong| format!("manager {m}: {wrong}"))
+    }
+
+    /// Checks that the receiver has heard of `outage`, unless its target was muted or withdrawn.
+    fn check_announced(&self, m: usize, outage: &Outage) -> CheckResult {
+        let operator = &self.fleet.operator;
+        let mut muted = operator.windows.iter().chain(&self.silences);
+        let is_exempt = number(&outage.target).is_none_or(|t| operator.was_withdrawn(t))
+            || muted.any(|span| span.overlap(span_of(outage)).is_some());
+        if is_exempt {
+            return Ok(());
+        }
+        let events = self.fleet.delivered[m].iter().flat_map(|message| &message.events);
+        check_announced(outage, events, Duration::from_secs(1))
     }
 
     /// Checks that the report includes the outage, if `event` announced the end of one.
@@ -200,8 +225,7 @@ impl Run {
         let Some(t) = number(event.subject.name()).filter(|_| is_end) else { return Ok(()) };
         let announced = Span { from: event.was.since, until: event.is.since };
         let own = report.iter().filter(|outage| number(&outage.target) == Some(t));
-        let own: Vec<Span> =
-            own.map(|of| Span { from: of.from, until: of.until.unwrap_or(Wall::LAST) }).collect();
+        let own: Vec<Span> = own.map(span_of).collect();
         let is_there = if self.is_exact {
             // If the target was removed for a while, only the second part of its outage was
             // announced. While it flapped, several outages were announced as one.

@@ -10,6 +10,7 @@
 //! The files in `fakes/` replace the clock, the disk and the programs' threads. They need private
 //! access to the module that they stand in for, so that module includes each one as `simulated`.
 
+mod announced;
 mod blinded;
 mod check;
 mod devices;

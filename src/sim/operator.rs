@@ -57,6 +57,8 @@ pub struct Operator {
     exceptions: Exceptions,
     /// When an anchor was first set.
     pub anchored_from: Option<Wall>,
+    /// The periods of all maintenance windows, and of those that are excluded from reports.
+    pub windows: Vec<Span>,
     pub excluded: Vec<Span>,
     pub devices: Devices,
 }
@@ -80,6 +82,7 @@ impl Operator {
             down_after: &[1, 2, 3],
             exceptions: Exceptions::default(),
             anchored_from: None,
+            windows: Vec::new(),
             excluded: Vec::new(),
             devices: Devices::default(),
         };
@@ -150,6 +153,7 @@ impl Operator {
         } else {
             format!(r#""from":"{}Z","to":"{}Z""#, &from[..16], &to[..16])
         };
+        self.windows.push(span);
         let exclude = dice.once_in(2);
         self.excluded.extend(
             exclude

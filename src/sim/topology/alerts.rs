@@ -5,14 +5,21 @@ use std::time::Duration;
 
 use super::check::{Checked, REPORTED_FROM, is_clear_blockade, may_be_down, wall};
 use super::world::{Fault, Object, World};
+use crate::manager::history::report::Report;
 use crate::model::Mono;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
 use crate::model::maintenance::Span;
+use crate::sim::announced::{check_announced, span_of};
 
 /// Faults that are less than this apart may be announced together, and this long after their end.
 const INCIDENT_GAP: Duration = Duration::from_secs(120);
+/// The default, which the receiver uses.
+const GROUP_WAIT: Duration = Duration::from_secs(30);
 
-pub fn compare(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
+pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) -> Checked {
+    for outage in report.outages.iter().filter(|outage| !is_power_cut(world, span_of(outage))) {
+        check_announced(outage, alerts.iter().map(|(_, event)| event), GROUP_WAIT)?;
+    }
     check_targets(world, alerts)?;
     check_site(world, alerts)?;
     let degraded = alerts
@@ -23,6 +30,15 @@ pub fn compare(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
         (0, Some(_)) if !world.can_confirm_loss() => Ok(()),
         (count, _) => Err(format!("the line was announced as degraded {count} times")),
     }
+}
+
+/// Returns whether a target's outage during `span` is the time in which it starts after a power
+/// cut, which the message about the site covers.
+fn is_power_cut(world: &World, span: Span) -> bool {
+    world.faults.iter().filter(|fault| fault.object == Object::Power).any(|cut| {
+        span.from.after(GROUP_WAIT) >= wall(cut.from)
+            && (wall(cut.until)..wall(cut.until.after(INCIDENT_GAP))).contains(&span.until)
+    })
 }
 
 fn is_bad_news(event: &AlertEvent) -> bool {

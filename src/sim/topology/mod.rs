@@ -28,12 +28,12 @@ fn run(seed: u64) -> Result<(), String> {
     let _disk = disk::start();
     let world = World::random(&mut SeededRng::new(seed));
     let Outcome { report, alerts } = Site::new(&world, seed).run();
-    check::compare(&world, &report).and_then(|()| alerts::compare(&world, &alerts)).map_err(
-        |problem| {
+    check::compare(&world, &report)
+        .and_then(|()| alerts::compare(&world, &report, &alerts))
+        .map_err(|problem| {
             let seen = check::describe(&report) + &alerts::describe(&alerts);
             format!("seed {seed}: {problem}\n{world}{seen}")
-        },
-    )
+        })
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.
