@@ -3,30 +3,65 @@
 #
 # As with the manager's own alerts, an outage must last 30 seconds, and a flapping target causes a single alert that
 # resolves once the target has been up for 5 minutes. The [5m] range also keeps alerts firing across manager restarts.
-# Nothing starts firing while it is muted. Muting doesn't end an outage that is already firing, which would read as a
-# recovery, but pausing the target does.
+# Nothing starts firing while it is muted. Muting doesn't end an alert that is already firing, which would read as a
+# recovery, but pausing its target does. An alert about a target keeps its labels if that is renamed or changes its group.
 groups:
   - name: tcpmon
     rules:
-      # The first half keeps a firing alert, with its labels, while the target is unknown or unreachable, or changes its
-      # group. The second half starts one.
-      - alert: TcpmonTargetDown
+      # The former names of targets, which are remembered while the manager restarts.
+      - record: tcpmon:renamed
+        expr: |
+          tcpmon_target_renamed
+          or topk by (instance, was) (1, last_over_time(tcpmon_target_renamed[5m]) unless on (instance) tcpmon_target_state)
+      # What keeps each alert about a target firing. An outage lasts while the target is unknown or unreachable. A target
+      # that is cut off is left to the alerts about its agents. The manager decides when a certificate is due, by cert_days.
+      - record: tcpmon:problem
         expr: |
           (
-            max without (alertname, alertstate, severity) (ALERTS{alertname="TcpmonTargetDown", alertstate="firing"})
-            and on (instance, target) (
-              max_over_time(tcpmon_target_state{state=~"down|unreachable|stale|unknown"}[5m]) == 1
-              or last_over_time(tcpmon_target_flapping[5m]) == 1
-            )
-            unless on (instance, target) last_over_time(tcpmon_target_paused[5m]) == 1
+            label_replace(
+              max without (state) (max_over_time(tcpmon_target_state{state=~"down|unreachable|stale|unknown"}[5m])) == 1
+              or last_over_time(tcpmon_target_flapping[5m]) == 1,
+              "alertname", "TcpmonTargetDown", "", "")
+            or label_replace(
+              last_over_time(tcpmon_target_state{state="slow"}[5m]) == 1,
+              "alertname", "TcpmonTargetSlow", "", "")
+            or label_replace(
+              max without (state) (last_over_time(tcpmon_target_state{state=~"stale|unknown"}[5m])) == 1
+              unless on (instance, target) last_over_time(tcpmon_heartbeat_waiting[5m]) == 1
+              unless on (instance, target) last_over_time(tcpmon_target_cut_off[5m]) == 1,
+              "alertname", "TcpmonTargetUnmeasured", "", "")
+            or label_replace(
+              last_over_time(tcpmon_target_cert_due[5m]) == 1,
+              "alertname", "TcpmonCertificateDue", "", "")
           )
-          or on (instance, target) (
-            (
-              max without (state) (last_over_time(tcpmon_target_state{state="down"}[5m])) == 1
-                unless on (instance, target) min_over_time(tcpmon_target_state{state="down"}[30s]) == 0
-              or last_over_time(tcpmon_target_flapping[5m]) == 1
-            )
-            and on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 0
+          unless on (instance, target) last_over_time(tcpmon_target_paused[5m]) == 1
+          unless on (instance, target) label_replace(tcpmon:renamed, "target", "$1", "was", "(.+)")
+      # The firing alerts whose problem lasts, with the target's current name in `target` and its name at the time in `was`.
+      - record: tcpmon:lasting
+        expr: |
+          (
+            label_replace(ALERTS{alertstate="firing", alertname=~"Tcpmon.+"}, "was", "$1", "target", "(.+)")
+              * on (instance, was) group_left (target) tcpmon:renamed
+            or label_replace(ALERTS{alertstate="firing", alertname=~"Tcpmon.+"}, "was", "$1", "target", "(.+)")
+          )
+          and on (instance, target, alertname) tcpmon:problem
+      # Those alerts with their original labels, and the problems that may start a new one.
+      - record: tcpmon:alerting
+        expr: |
+          max without (alertstate, severity, was) (label_replace(tcpmon:lasting, "target", "$1", "was", "(.+)"))
+          or (
+            tcpmon:problem
+            unless on (instance, target, alertname) tcpmon:lasting
+            unless on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 1
+          )
+      - alert: TcpmonTargetDown
+        expr: |
+          tcpmon:alerting{alertname="TcpmonTargetDown"}
+          and on (instance, target) (
+            ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
+            or last_over_time(tcpmon_target_state{state="down"}[5m]) == 1
+              unless on (instance, target) min_over_time(tcpmon_target_state{state="down"}[30s]) == 0
+            or last_over_time(tcpmon_target_flapping[5m]) == 1
           )
         labels:
           severity: critical
@@ -34,29 +69,21 @@ groups:
           summary: "{{ $labels.target }} {{ if query (printf \"tcpmon_target_flapping{target=%q} == 1\" $labels.target) }}goes up and down{{ else }}is down{{ end }}"
           description: "{{ range query (printf \"tcpmon_probe_failing{target=%q}\" $labels.target) }}from {{ .Labels.agent }}: {{ .Labels.reason }}. {{ end }}"
       - alert: TcpmonTargetSlow
-        expr: last_over_time(tcpmon_target_state{state="slow"}[5m]) == 1 and on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 0
+        expr: tcpmon:alerting{alertname="TcpmonTargetSlow"}
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.target }} answers slowly"
-      # A target that is cut off is left to the alerts about its agents.
       - alert: TcpmonTargetUnmeasured
-        expr: |
-          max without (state) (last_over_time(tcpmon_target_state{state=~"stale|unknown"}[5m])) == 1
-          unless on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 1
-          unless on (instance, target) last_over_time(tcpmon_heartbeat_waiting[5m]) == 1
-          unless on (instance, target) last_over_time(tcpmon_target_cut_off[5m]) == 1
+        expr: tcpmon:alerting{alertname="TcpmonTargetUnmeasured"}
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "the state of {{ $labels.target }} is unknown"
-      # The manager decides this, by the target's cert_days.
       - alert: TcpmonCertificateDue
-        expr: |
-          last_over_time(tcpmon_target_cert_due[5m]) == 1
-          unless on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 1
+        expr: tcpmon:alerting{alertname="TcpmonCertificateDue"}
         labels:
           severity: warning
         annotations:
@@ -73,7 +100,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "agent {{ $labels.agent }} is away"
+          summary: "no contact with agent {{ $labels.agent }}"
       - alert: TcpmonAgentUplinkDown
         expr: |
           last_over_time(tcpmon_agent_uplink_down[5m]) == 1
@@ -89,7 +116,10 @@ groups:
       - alert: TcpmonLineDegraded
         expr: |
           max without (state) (last_over_time(tcpmon_line_state{state="degraded"}[5m])) == 1
-          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+          unless on (instance, agent) (
+            last_over_time(tcpmon_agent_muted[5m]) == 1
+            unless on (instance, agent) ALERTS{alertname="TcpmonLineDegraded", alertstate="firing"}
+          )
         for: 30s
         labels:
           severity: warning
@@ -98,7 +128,10 @@ groups:
       - alert: TcpmonLineOnBackup
         expr: |
           last_over_time(tcpmon_line_backup[5m]) == 1
-          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+          unless on (instance, agent) (
+            last_over_time(tcpmon_agent_muted[5m]) == 1
+            unless on (instance, agent) ALERTS{alertname="TcpmonLineOnBackup", alertstate="firing"}
+          )
         for: 30s
         labels:
           severity: warning
@@ -107,7 +140,10 @@ groups:
       - alert: TcpmonAgentCannotStore
         expr: |
           last_over_time(tcpmon_agent_spool_trouble[5m]) == 1
-          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+          unless on (instance, agent) (
+            last_over_time(tcpmon_agent_muted[5m]) == 1
+            unless on (instance, agent) ALERTS{alertname="TcpmonAgentCannotStore", alertstate="firing"}
+          )
         labels:
           severity: critical
         annotations:
@@ -119,7 +155,10 @@ groups:
             or last_over_time(tcpmon_agent_config_pending[5m]) == 1
               and on (instance, agent) last_over_time(tcpmon_agent_connected[5m]) == 1
           )
-          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+          unless on (instance, agent) (
+            last_over_time(tcpmon_agent_muted[5m]) == 1
+            unless on (instance, agent) ALERTS{alertname="TcpmonAgentConfigNotTaken", alertstate="firing"}
+          )
         for: 5m
         labels:
           severity: warning
@@ -128,7 +167,10 @@ groups:
       - alert: TcpmonProbesSkipped
         expr: |
           rate(tcpmon_agent_skipped_probes_total[10m]) > 0.1
-          unless on (instance, agent) last_over_time(tcpmon_agent_muted[5m]) == 1
+          unless on (instance, agent) (
+            last_over_time(tcpmon_agent_muted[5m]) == 1
+            unless on (instance, agent) ALERTS{alertname="TcpmonProbesSkipped", alertstate="firing"}
+          )
         for: 10m
         labels:
           severity: warning

@@ -296,6 +296,10 @@ fn metrics_cover_every_target_and_what_the_integrations_use() {
         .has("\ntcpmon_target_cut_off{target=\"t1\"} 0\n")
         .has("\ntcpmon_history_size_bytes{agent=\"attic\"} ")
         .has("\ntcpmon_probe_duration_seconds_bucket{target=\"t0\",agent=\"attic\",le=\"+Inf\"} ");
+    let fleet = fs::read_to_string(site.path("fleet.json")).unwrap();
+    fs::write(site.path("fleet.json"), fleet.replace(r#""name":"t1""#, r#""name":"new""#)).unwrap();
+    let renamed = "\ntcpmon_target_renamed{target=\"new\",was=\"t1\"} 1\n";
+    until("the former name", || get(http, "/metrics/short").body.contains(renamed).then_some(()));
     // Each family once, and each series once.
     let lines: Vec<&str> = text.body.lines().collect();
     let series = |l: &&&str| !l.starts_with('#');

@@ -72,6 +72,16 @@ SCENARIOS = [
     ({"uplink_down": ON, "alert_held": ON}, ""),
     ({"degraded": ON}, "LineDegraded"),
     ({"degraded": ON, "site_muted": ON}, ""),
+    ({"degraded": ON, "site_muted": LATER}, "LineDegraded"),
+    ({"degraded": EARLIER, "site_muted": "0x20 1x59"}, ""),
+    ({"backup": ON, "site_muted": LATER}, "LineOnBackup"),
+    ({"spool_trouble": ON, "site_muted": LATER}, "AgentCannotStore"),
+    ({"config_rejected": ON, "site_muted": LATER}, "AgentConfigNotTaken"),
+    ({"skipped_probes_total": "0+15x80", "site_muted": last(16)}, "ProbesSkipped"),
+    ({"slow": ON, "muted": LATER}, "TargetSlow"),
+    ({"stale": ON, "muted": last(16)}, "TargetUnmeasured"),
+    ({"stale": ON, "muted": last(16), "paused": last(16)}, ""),
+    ({"cert_due": ON, "muted": LATER}, "CertificateDue"),
     ({"backup": ON}, "LineOnBackup"),
     ({"backup": ON, "site_muted": ON}, ""),
     ({"spool_trouble": ON}, "AgentCannotStore"),
@@ -153,12 +163,39 @@ def regrouped():
     return {"name": "regrouped", "interval": "15s", "input_series": series, "promql_expr_test": checks}
 
 
+def renamed(problem, names, expected):
+    """A target has `problem` under each of `names` for 12 minutes, or is healthy under a name in upper case.
+
+    The manager is away for a minute of each period. `expected` has the name in the only alert at the end of each period.
+    """
+    series = {}
+    for period, written in enumerate(names):
+        name = written.lower()
+        values = {SERIES[problem]: int(written.islower()), SERIES["up"]: 0}
+        values.update({f'tcpmon_target_renamed{{{TARGET},was="{was}"}}': 1 for was in names[:period].lower() if was != name})
+        for key, value in values.items():
+            scrapes = series.setdefault(key.replace('"db"', f'"{name}"'), ["stale"] * 48 * len(names))
+            scrapes[48 * period : 48 * (period + 1)] = [str(value)] * 28 + ["stale"] * 4 + [str(value)] * 16
+    checks = []
+    for period, name in enumerate(expected):
+        samples = [{"labels": f'{{target="{name}"}}', "value": 1}] if name != "-" else []
+        checks.append({"expr": 'count by (target) (ALERTS{alertstate="firing"})', "eval_time": f"{720 * period + 700}s", "exp_samples": samples})
+    # No other alert has fired in between.
+    fired = "count(count by (target) (count_over_time(ALERTS[1h])))"
+    checks.append({"expr": fired, "eval_time": f"{720 * len(names) - 20}s", "exp_samples": [{"labels": "{}", "value": len(set(expected) - {"-"})}]})
+    inputs = [{"series": key, "values": " ".join(scrapes)} for key, scrapes in series.items()]
+    return {"name": f"{problem} as {names}", "interval": "15s", "input_series": inputs, "promql_expr_test": checks}
+
+
+RENAMES = [("down", "abc", "aaa"), ("down", "aba", "aaa"), ("down", "abB", "aa-"), ("down", "Abc", "-bb")]
+RENAMES += [(problem, "ab", "aa") for problem in ["slow", "unknown", "cert_due"]]
+
 with open(RULES) as file:
     shipped = set(re.findall(r"- alert: Tcpmon(\w+)", file.read()))
 if untested := shipped - {name for _, expected in SCENARIOS for name in expected.split()}:
     sys.exit(f"rules: no scenario for {', '.join(sorted(untested))}")
 
-tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES] + [regrouped()]
+tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES] + [regrouped()] + [renamed(*row) for row in RENAMES]
 failed = 0
 with tempfile.TemporaryDirectory() as directory:
     # One file for each test, because promtool does not say which test of a file has failed.

@@ -21,6 +21,8 @@ use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files;
 
 const SPOOL_BYTES: u64 = 64 << 20;
+/// How often the fleet file is edited, which must change neither the report nor the alerts.
+const EDIT_INTERVAL_S: u64 = 47;
 /// How long a connection attempt to an unreachable manager takes.
 const DIAL_TAKES: Duration = Duration::from_secs(5);
 
@@ -52,21 +54,8 @@ pub struct Site<'w> {
 impl<'w> Site<'w> {
     pub fn new(world: &'w World, seed: u64) -> Site<'w> {
         time::set_mono(second(1));
-        let targets: Vec<String> = world
-            .servers
-            .iter()
-            .map(|Server { name, ip, port, .. }| {
-                format!(r#"{{"name":"{name}","address":"{ip}:{port}"}}"#)
-            })
-            .collect();
-        let fleet = format!(
-            r#"{{"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}],"alerts":[{{"name":"log","run":["/log"]}}],"defaults":{{"interval":"{}s","timeout":"3s"}},"targets":[{}]}}"#,
-            world.interval_s,
-            targets.join(",")
-        );
-        let path = fleet_path(0);
-        files::ensure_dir(path.parent().unwrap()).unwrap();
-        files::replace(&path, fleet.as_bytes()).unwrap();
+        files::ensure_dir(fleet_path(0).parent().unwrap()).unwrap();
+        write_fleet(world, 0);
         Site {
             world,
             dice: SeededRng::new(!seed),
@@ -86,8 +75,13 @@ impl<'w> Site<'w> {
     /// Runs to the end, and returns the manager's report and alerts.
     pub fn run(mut self) -> Outcome {
         let mut now = clock::mono();
+        let mut edition = 0;
         while now < second(END_S) {
             time::set_mono(now);
+            if now >= second(EDIT_INTERVAL_S * (edition + 1)) {
+                edition += 1;
+                write_fleet(self.world, edition);
+            }
             self.switch_programs(now);
             self.step_programs(now);
             self.step_agent_side(now);
@@ -275,6 +269,23 @@ impl<'w> Site<'w> {
         self.failed_dials += 1;
         self.dial_at = from.after(backoff_delay(self.failed_dials, self.dice.next_u64()));
     }
+}
+
+/// Writes the fleet file. Its editions differ only in the note on the status page.
+fn write_fleet(world: &World, edition: u64) {
+    let targets: Vec<String> = world
+        .servers
+        .iter()
+        .map(|Server { name, ip, port, .. }| {
+            format!(r#"{{"name":"{name}","address":"{ip}:{port}"}}"#)
+        })
+        .collect();
+    let fleet = format!(
+        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}],"alerts":[{{"name":"log","run":["/log"]}}],"defaults":{{"interval":"{}s","timeout":"3s"}},"targets":[{}]}}"#,
+        world.interval_s,
+        targets.join(",")
+    );
+    files::replace(&fleet_path(0), fleet.as_bytes()).unwrap();
 }
 
 /// Returns the `outcome` of a probe or ping, after printing it if `is_loud`.

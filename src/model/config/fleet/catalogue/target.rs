@@ -111,6 +111,11 @@ impl CatalogueTarget {
         &self.last_remembered().state.name
     }
 
+    /// Returns the names that the target has had, oldest first and with repetitions.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
+        self.remembered().map(|version| &version.state.name)
+    }
+
     /// Returns the target's last configuration while it was a member of `group`. Falls back to its
     /// latest configuration if it was never a member.
     fn last_in(&self, group: Option<&Name>) -> &Version {
