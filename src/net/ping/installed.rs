@@ -13,7 +13,7 @@ use super::output::Output;
 use super::variants::Variant;
 use crate::sys::threads::lock;
 
-const IS_LINUX: bool = cfg!(any(target_os = "linux", target_os = "android"));
+pub(super) const IS_LINUX: bool = cfg!(any(target_os = "linux", target_os = "android"));
 
 /// How long to wait for a `ping` that has no reason to wait itself.
 const RUN_TIMEOUT: Duration = Duration::from_secs(2);
