@@ -2,12 +2,13 @@
 //! `--http` address, and a manager serves it for its built-in agent.
 //!
 //! The secret is the only credential, so the route is exempt from the status page's access control.
-//! The path suffixes are compatible with the Healthchecks service, and the queries with Uptime Kuma
-//! and Gatus.
+//! The path suffixes are compatible with the Healthchecks service, and the queries with Uptime Kuma,
+//! Gatus, Sentry and Cronitor.
 
 use std::sync::Arc;
 
 use super::prober::Prober;
+use crate::model::config::quoted;
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request};
@@ -47,6 +48,10 @@ const PREVIEW_FETCHERS: [&str; 28] = [
 ];
 /// The headers with which browsers mark a request that the user has not asked for yet.
 const PURPOSE_HEADERS: [&str; 4] = ["sec-purpose", "purpose", "x-purpose", "x-moz"];
+/// The values of `status`, `state` or `success` that report a success, and those that report a start.
+const SUCCESS_VALUES: [&str; 8] =
+    ["", "up", "ok", "true", "success", "complete", "completed", "done"];
+const START_VALUES: [&str; 3] = ["run", "start", "in_progress"];
 
 /// A handle that lets an HTTP server pass check-ins from monitored jobs to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
@@ -74,7 +79,10 @@ impl HeartbeatRoute {
         let check_in = parse_check_in(suffix, request);
         // Verify the secret even if the request is no check-in, so that an unknown secret always
         // gets a 404. `CheckIn::Start` changes no state.
-        if !self.0.receive_heartbeat(secret, *check_in.as_ref().unwrap_or(&CheckIn::Start)) {
+        if !self
+            .0
+            .receive_heartbeat(secret, check_in.as_ref().map_or(CheckIn::Start, CheckIn::clone))
+        {
             return HeartbeatRoute::not_found();
         }
         check_in.err().unwrap_or_else(|| Reply::text(200, "OK"))
@@ -93,7 +101,7 @@ fn parse_check_in(suffix: &str, request: &Request) -> Result<CheckIn, Reply> {
         return Err(Reply::text(200, "ignored: a link preview or prefetch is not a check-in"));
     }
     match parse_suffix(suffix) {
-        Some(CheckIn::Success) if query_reports_failure(request) => Ok(CheckIn::Failure(None)),
+        Some(CheckIn::Success) => Ok(parse_query(request)),
         Some(check_in) => Ok(check_in),
         None => Err(Reply::text(400, "expected an exit code, fail or start after the secret")),
     }
@@ -107,12 +115,25 @@ fn is_preview(request: &Request) -> bool {
         || PURPOSE_HEADERS.into_iter().map(header).any(is_speculative)
 }
 
-fn query_reports_failure(request: &Request) -> bool {
-    request.query.iter().any(|(name, value)| match name.as_str() {
-        "status" => value.eq_ignore_ascii_case("down"),
-        "success" => value.eq_ignore_ascii_case("false"),
-        _ => false,
-    })
+/// Returns what the query reports. If its parameters disagree, a failure counts before a start, and
+/// a start before a success.
+fn parse_query(request: &Request) -> CheckIn {
+    let mut check_in = CheckIn::Success;
+    for (name, value) in &request.query {
+        let name = name.to_ascii_lowercase();
+        let word = value.trim().to_ascii_lowercase();
+        match (name.as_str(), word.as_bytes()) {
+            ("status", b"0" | [b'2', b'0'..=b'9', b'0'..=b'9']) | ("success", b"1") => {}
+            ("status" | "state" | "success", _) if START_VALUES.contains(&word.as_str()) => {
+                check_in = CheckIn::Start;
+            }
+            ("status" | "state" | "success", _) if !SUCCESS_VALUES.contains(&word.as_str()) => {
+                return CheckIn::Status(format!("{name}={}", quoted(value)));
+            }
+            _ => {}
+        }
+    }
+    check_in
 }
 
 /// Parses the part of the path that follows the secret and its slash.
@@ -150,12 +171,23 @@ mod tests {
 
     #[test]
     fn a_query_can_turn_a_success_into_a_failure() {
+        let failure = |name, value| CheckIn::Status(format!("{name}=\"{value}\""));
         for (suffix, query, expected) in [
+            ("", "status=&state=Complete&success=1&result=error", CheckIn::Success),
+            ("", "status=0&status=204&state=DONE", CheckIn::Success),
+            ("", "status=ok&state=run", CheckIn::Start),
+            ("", "status=In_Progress", CheckIn::Start),
+            ("", "state=run&status=error", failure("status", "error")),
+            ("", "state=fail", failure("state", "fail")),
+            ("", "status=1", failure("status", "1")),
+            ("", "status=2", failure("status", "2")),
+            ("", "status=2000", failure("status", "2000")),
+            ("", "success=0", failure("success", "0")),
             ("", "status=up&msg=OK&ping=", CheckIn::Success),
             ("", "success=true&error=status%3Ddown", CheckIn::Success),
-            ("", "msg=disk+93%&status=down", CheckIn::Failure(None)),
-            ("", "status=up&status=DOWN", CheckIn::Failure(None)),
-            ("0", "success=False", CheckIn::Failure(None)),
+            ("", "msg=disk+93%&status=down", failure("status", "down")),
+            ("", "status=up&status=DOWN", failure("status", "DOWN")),
+            ("0", "success=False", failure("success", "False")),
             ("3", "status=up", CheckIn::Failure(Some(3))),
             ("3", "status=down", CheckIn::Failure(Some(3))),
             ("start", "status=down", CheckIn::Start),

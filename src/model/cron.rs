@@ -119,7 +119,8 @@ impl Field {
 /// The schedule of a crontab entry, such as `30 2 * * 1-5`. The default never starts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Cron {
-    /// The schedule as it was written, with single spaces between the fields.
+    /// The schedule as it was written, with single spaces between the fields, and with 7 for a
+    /// Sunday that ends a range.
     text: String,
     minutes: Field,
     hours: Field,
@@ -214,7 +215,11 @@ impl FromStr for Cron {
         if text.len() > LEN_MAX {
             return Err(format!("expected a cron schedule of at most {LEN_MAX} characters"));
         }
-        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let mut text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        if let Some((others, weekdays)) = text.rsplit_once(' ') {
+            let items: Vec<String> = weekdays.split(',').map(end_range_on_seven).collect();
+            text = format!("{others} {}", items.join(","));
+        }
         if text.eq_ignore_ascii_case("@reboot") {
             return Err("expected a schedule with fixed times, which @reboot doesn't have".into());
         }
@@ -236,6 +241,20 @@ impl FromStr for Cron {
             return Err("expected a day that exists in one of the months".to_string());
         }
         Ok(cron)
+    }
+}
+
+/// Rewrites a range of weekdays such as `Sat-Sun` or `6-0`, which cronie accepts, to end on 7.
+/// Earlier releases only accept that form, and they may have to read the schedule too.
+fn end_range_on_seven(item: &str) -> String {
+    let (range, step) = item.split_at(item.find('/').unwrap_or(item.len()));
+    match range.split_once('-') {
+        Some((from, to))
+            if WEEKDAY.parse_value(to) == Ok(0) && WEEKDAY.parse_value(from) != Ok(0) =>
+        {
+            format!("{from}-7{step}")
+        }
+        _ => item.to_string(),
     }
 }
 
@@ -274,6 +293,9 @@ mod tests {
             ("*/25 * * * *", "01-01 02:50, 01-01 03:00, 01-01 03:25"),
             ("*/90 1-9/4,2 * * *", "01-01 05:00, 01-01 09:00, 01-02 01:00"),
             ("0 0 * * 6-7", "01-02 00:00, 01-03 00:00, 01-09 00:00"),
+            ("0 0 * * sat-SUN", "01-02 00:00, 01-03 00:00, 01-09 00:00"),
+            ("0 0 * * 2,6-0", "01-02 00:00, 01-03 00:00, 01-05 00:00"),
+            ("0 0 * * Sun-Sun", "01-03 00:00, 01-10 00:00, 01-17 00:00"),
             ("0 0 31 Feb,Mar,12 *", "03-31 00:00, 12-31 00:00, 03-31 00:00"),
             ("0 0 29 2 */7", "02-29 00:00, 02-29 00:00, 02-29 00:00"),
             // Either day field is enough, unless one of them starts with a star.
@@ -289,6 +311,12 @@ mod tests {
             let starts = starts(schedule, "2027-01-01 02:30").replace(" CEST", "");
             assert_eq!(starts.replace(" CET", ""), expected, "{schedule}");
         }
+    }
+
+    #[test]
+    fn a_range_that_ends_on_sunday_is_written_as_earlier_releases_read_it() {
+        let cron: Cron = "0 0 * * Mon-Tue,Fri-Sun/2".parse().unwrap();
+        assert_eq!(cron.to_string(), "0 0 * * Mon-Tue,Fri-7/2");
     }
 
     #[test]
@@ -336,6 +364,8 @@ mod tests {
             ("*/0 * * * *", "a step of 1 or more"),
             ("5/10 * * * *", "as in 5-59/2"),
             ("0 22-2 * * *", "write 22-23,0-2"),
+            ("0 22-0 * * *", "an ascending range for the hour"),
+            ("0 0 * * Fri-Mon", "an ascending range for the day of the week"),
             ("0 0 30 2 *", "a day that exists"),
             (&format!("{}0 * * * *", "0,".repeat(200)), "at most 256"),
         ] {

@@ -142,7 +142,7 @@ fn a_cron_schedule_gets_the_zone_of_its_group_or_fleet() {
     let url = Url::find(&added).unwrap();
     get(url.server, "/target/backup").has("at 0,30 2 * * 1-5 in Europe/Berlin, grace 1h");
     url.call("?status=down&msg=disk+93%");
-    manager.stderr.line("backup down from local: the job reported a failure");
+    manager.stderr.line("backup down from local: the job reported status=\"down\"");
     get_with(url.server, &url.path, &[("User-Agent", "TelegramBot")]).has("ignored");
     url.call("");
     wait_for_output(&site, &["status"], "on time");

@@ -192,7 +192,7 @@ call() { ip netns exec "$near" "$@" >/dev/null || die "refused: $*"; }
 call curl -fsS "$job?status=up&msg=disk+93%&ping="
 expect job up
 call curl -fsS -X POST "$job?success=false&error=$(printf '%040000d' 0)"
-expect job down "reported a failure"
+expect job down "reported success"
 call wget -qO- "$job?msg=all is well"
 expect job up
 call curl -fsS "$job/2"

@@ -104,7 +104,7 @@ impl Inbox {
                 }
                 None => {
                     let on_disk = self.load(hash);
-                    let tracker = Tracker::new(timing, on_disk, now);
+                    let tracker = Tracker::new(timing, on_disk.clone(), now);
                     Entry { target: target.name.clone(), tracker, on_disk, is_saving: false }
                 }
             };
@@ -150,7 +150,7 @@ impl Inbox {
         let mut table = lock(&self.table);
         while let Some(entry) = table.entries.get_mut(&hash) {
             let state = entry.tracker.saved_state();
-            if entry.is_saving || entry.on_disk == Some(state) {
+            if entry.is_saving || entry.on_disk.as_ref() == Some(&state) {
                 return;
             }
             entry.is_saving = true;

@@ -55,13 +55,15 @@ pub(super) struct Moment {
 }
 
 /// The event that a monitored job reports when it checks in.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum CheckIn {
     /// The job has started. This has no effect on the heartbeat's state.
     Start,
     Success,
     /// The job has failed, with its exit code if it reported one.
     Failure(Option<i64>),
+    /// The job has reported a status that is no success, such as `state="fail"`.
+    Status(String),
 }
 
 words! {
@@ -91,7 +93,7 @@ words! {
 }
 
 /// The part of a tracker that survives a restart.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SavedState {
     origin: Origin,
     phase: Phase,
@@ -99,13 +101,15 @@ pub(super) struct SavedState {
     since: Wall,
     /// The exit code that came with the latest failure.
     exit_code: Option<i64>,
+    /// The status that came with the latest failure.
+    status: Option<String>,
     /// With a cron schedule, the earliest start for which the job has not checked in.
     due: Option<Wall>,
     /// A recent time since that start at which this process was still listening.
     listening_at: Option<Wall>,
 }
 
-object_fields!(SavedState: origin, phase, since, exit_code, due, listening_at);
+object_fields!(SavedState: origin, phase, since, exit_code, status, due, listening_at);
 
 /// Tracks the check-ins of one heartbeat target.
 #[derive(Debug)]
@@ -135,14 +139,15 @@ impl Tracker {
             phase: Phase::Early,
             since: now.wall,
             exit_code: None,
+            status: None,
             due: None,
             listening_at: None,
         };
         let mut tracker = Tracker {
             timing,
+            is_restored: saved.is_some(),
             state: saved.unwrap_or(initial),
             steady_since: now.steady,
-            is_restored: saved.is_some(),
             polled_at: None,
             has_unreported_failure: false,
             has_news: false,
@@ -152,7 +157,7 @@ impl Tracker {
     }
 
     pub fn saved_state(&self) -> SavedState {
-        self.state
+        self.state.clone()
     }
 
     /// Returns the check-in that began the current wait, if one did.
@@ -181,16 +186,17 @@ impl Tracker {
 
     pub fn receive(&mut self, check_in: CheckIn, now: Moment) {
         let was_up = self.state.origin == Origin::Success && self.state.phase != Phase::Missed;
-        match check_in {
+        let is_success = check_in == CheckIn::Success;
+        (self.state.exit_code, self.state.status) = match check_in {
             CheckIn::Start => return,
-            CheckIn::Success => self.start_period(Origin::Success, now),
-            CheckIn::Failure(exit_code) => {
-                self.start_period(Origin::Failure, now);
-                self.state.exit_code = exit_code;
-                self.has_unreported_failure = true;
-            }
-        }
-        self.has_news |= !was_up || check_in != CheckIn::Success;
+            // Keep the details of a failure that has not been polled yet.
+            CheckIn::Success => (self.state.exit_code, self.state.status.take()),
+            CheckIn::Failure(exit_code) => (exit_code, None),
+            CheckIn::Status(status) => (None, Some(status)),
+        };
+        self.start_period(if is_success { Origin::Success } else { Origin::Failure }, now);
+        self.has_unreported_failure |= !is_success;
+        self.has_news |= !was_up || !is_success;
     }
 
     /// Advances the tracker to `now` and returns the failure to record, or `None` if the target is
@@ -403,9 +409,10 @@ impl Tracker {
     }
 
     fn reported_failure(&self) -> Failure {
-        let text = match self.state.exit_code {
-            Some(code) => format!("the job reported exit code {code}"),
-            None => "the job reported a failure".to_string(),
+        let text = match (self.state.exit_code, &self.state.status) {
+            (Some(code), _) => format!("the job reported exit code {code}"),
+            (None, Some(status)) => format!("the job reported {status}"),
+            (None, None) => "the job reported a failure".to_string(),
         };
         Failure { why: FailureKind::Mismatch, text }
     }
@@ -722,7 +729,8 @@ mod tests {
     fn failures_say_what_happened() {
         let mut process = Process::start("1h", "10m");
         let mut texts = Vec::new();
-        for call in [CheckIn::Success, CheckIn::Failure(Some(2)), CheckIn::Failure(None)] {
+        let status = CheckIn::Status("state=\"fail\"".to_string());
+        for call in [CheckIn::Success, CheckIn::Failure(Some(2)), status, CheckIn::Failure(None)] {
             process.tracker.receive(call, process.now);
             process.run_for(Duration::from_secs(7200));
             texts.push(process.tracker.poll(true, process.now).unwrap().text);
@@ -730,6 +738,7 @@ mod tests {
         let expected = [
             "no heartbeat within the period of 1h and the grace of 10m",
             "the job reported exit code 2",
+            "the job reported state=\"fail\"",
             "the job reported a failure",
         ];
         assert_eq!(texts, expected);
