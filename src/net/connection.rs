@@ -32,6 +32,8 @@ pub struct Connection {
     pub certificate: Vec<u8>,
     /// The set of cipher suites to offer in the TLS handshake.
     pub(crate) offer: Offer,
+    /// Whether the TLS handshake names HTTP/1.1 as the protocol that follows.
+    pub(crate) offers_http: bool,
     /// Whether the server rejected the cipher suites that we offered in the TLS handshake.
     pub(crate) is_offer_refused: bool,
     tls: Option<Box<TlsSession>>,
@@ -44,6 +46,7 @@ impl Connection {
             graceful_close: GracefulClose::default(),
             certificate: Vec::new(),
             offer: Offer::Usable,
+            offers_http: false,
             is_offer_refused: false,
             tls: None,
         }
@@ -68,6 +71,7 @@ impl Connection {
         let mut client = Client::new(host, &seed, clock::wall(), &validate);
         client.wants_proof = wants_proof;
         client.offer = self.offer;
+        client.offers_http = self.offers_http;
 
         let (details, session) = client.connect(&mut self.stream);
         self.certificate = leaf_der.take();
@@ -84,8 +88,10 @@ impl Connection {
         }
     }
 
-    /// Starts TLS, and fails unless the server has a trusted certificate for `host`.
+    /// Starts TLS for an HTTP request, and fails unless the server has a trusted certificate for
+    /// `host`.
     pub fn start_trusted_tls(&mut self, host: &str) -> Result<(), Failure> {
+        self.offers_http = true;
         let (details, handshake) = self.start_tls(host, true);
         evaluate_tls(details.as_ref(), handshake, CertRule::Trusted, false)
     }

@@ -51,6 +51,7 @@ const NEGATIVE_CODES: [(i32, &str); 2] = [(11001, NO_NAME), (11004, NO_ADDRESS)]
 
 const NO_NAME: &str = "there is no such name";
 const NO_ADDRESS: &str = "the name has no address";
+const ONLY_UNSPECIFIED: &str = "the name has no address, only 0.0.0.0 or ::, as if it were blocked";
 const NO_ANSWER: &str = "no name server gave an answer";
 
 /// A name server's answer.
@@ -74,9 +75,14 @@ impl DnsAnswer {
 
         let mut addrs = Vec::new();
         for addr in resolved {
-            if !addrs.contains(&addr) && addrs.len() < ADDRS_MAX {
+            // A connection to the unspecified address would reach this host instead.
+            let is_usable = !addr.to_canonical().is_unspecified();
+            if is_usable && !addrs.contains(&addr) && addrs.len() < ADDRS_MAX {
                 addrs.push(addr);
             }
+        }
+        if addrs.is_empty() {
+            return Ok(DnsAnswer::Negative(ONLY_UNSPECIFIED));
         }
         Ok(DnsAnswer::Addrs(addrs))
     }
@@ -306,6 +312,22 @@ mod tests {
 
     fn system(text: &str) -> io::Error {
         io::Error::other(format!("{STD_PREFIX}{text}"))
+    }
+
+    #[test]
+    fn the_unspecified_address_is_no_address() {
+        for (resolved, expected) in [
+            (&["0.0.0.0"][..], None),
+            (&["::", "0.0.0.0", "::ffff:0.0.0.0"], None),
+            (&["0.0.0.0", "2001:db8::1"], Some("2001:db8::1")),
+            (&["127.0.0.1"], Some("127.0.0.1")),
+        ] {
+            let mut entry = CachedName::default();
+            entry.finish_lookup(Ok(resolved.iter().map(|text| ip(text)).collect()), Mono(0));
+            let addrs = entry.addrs(80, Mono(0)).map_err(|(why, _)| why);
+            let expected = expected.map(|text| vec![SocketAddr::new(ip(text), 80)]);
+            assert_eq!(addrs, expected.ok_or(FailureKind::Dns), "{resolved:?}");
+        }
     }
 
     #[test]

@@ -23,6 +23,7 @@ const SERVER_NAME: usize = 0;
 const SUPPORTED_GROUPS: usize = 10;
 const POINT_FORMATS: usize = 11;
 const SIGNATURE_ALGORITHMS: usize = 13;
+const ALPN: usize = 16;
 const EXTENDED_MASTER_SECRET: usize = 23;
 const SUPPORTED_VERSIONS: usize = 43;
 const COOKIE: usize = 44;
@@ -96,9 +97,11 @@ const RARE_CIPHERS: &[&[u16]] = &[
 
 const GROUPS: [u16; 3] = [X25519 as u16, SECP256R1 as u16, SECP384R1 as u16];
 /// Key exchange groups that this client doesn't implement: P-521, X448, secp256k1, the Brainpool
-/// curves, finite fields (RFC 7919) and hybrids with ML-KEM.
-const UNUSABLE_GROUPS: [u16; 17] =
-    [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
+/// curves, finite fields (RFC 7919), and ML-KEM, both alone and in hybrids.
+const UNUSABLE_GROUPS: [u16; 20] = [
+    25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 512, 513, 514, 0x11eb, 0x11ec,
+    0x11ed,
+];
 
 /// Signature schemes that use Ed448 or SHA-1. This client can't verify them, so it normally offers
 /// them only when it won't verify the handshake signature ([`Client::wants_proof`] is `false`).
@@ -120,6 +123,9 @@ pub struct Client<'n> {
     /// certificate's private key.
     pub wants_proof: bool,
     pub offer: Offer,
+    /// Whether to name `http/1.1` as the application protocol (RFC 7301), by which some proxies
+    /// route a connection.
+    pub(crate) offers_http: bool,
     pub(super) random: [u8; 32],
     pub(super) session: [u8; 32],
     /// The ephemeral private key. Each key exchange group uses only as many of these bytes as it
@@ -148,6 +154,7 @@ impl Client<'_> {
             judge,
             wants_proof: false,
             offer: Offer::Usable,
+            offers_http: false,
             random,
             session,
             secret,
@@ -226,6 +233,9 @@ impl Client<'_> {
         // Offer uncompressed points, for versions before TLS 1.3.
         write_extension(POINT_FORMATS, &|out| out.extend([1, 0]));
         write_extension(SIGNATURE_ALGORITHMS, &|out| write_codes(out, &self.signature_schemes()));
+        if self.offers_http {
+            write_extension(ALPN, &|out| out.extend(b"\x00\x09\x08http/1.1"));
+        }
         // The list is 8 bytes long, and runs from TLS 1.3 (3, 4) down to TLS 1.0 (3, 1).
         write_extension(SUPPORTED_VERSIONS, &|out| out.extend([8, 3, 4, 3, 3, 3, 2, 3, 1]));
         if !cookie.is_empty() {

@@ -291,6 +291,11 @@ impl Chain<'_> {
                 Failure { why: FailureKind::Closed, text: "closed without a response".to_string() }
             }
             ExchangeError::Receive(error) => self.read_failure(error, "response"),
+            // An HTTP/2 server starts with a SETTINGS frame on stream 0 (RFC 9113, section 3.4).
+            ExchangeError::NotHttp(line) if matches!(line[..], [0, 0, _, 4, 0, 0, 0, 0, 0, ..]) => {
+                let text = "the server speaks only HTTP/2, which this agent lacks".to_string();
+                Failure { why: FailureKind::Unsupported, text }
+            }
             ExchangeError::NotHttp(line) => {
                 let line = self.check.redact(&String::from_utf8_lossy(&line));
                 let text =

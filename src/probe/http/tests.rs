@@ -54,6 +54,7 @@ fn site(mut stream: TcpStream) {
         "/echo" => moved(&format!("/500/{}", request.header("x-key").unwrap())),
         "/camera" => "HTTP/1.1 401 No\r\nWWW-Authenticate: Digest realm=\"a\"\r\n\r\n".to_string(),
         "/ssh" => "SSH-2.0-x\r\n".to_string(),
+        "/h2" => "\0\0\0\x04\0\0\0\0\0".to_string(),
         "/nothing" => String::new(),
         "/cut" => "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhel".to_string(),
         "/stall" => {
@@ -103,6 +104,11 @@ fn each_response_has_its_verdict_and_reason() {
     for (path, options, expected) in [
         ("/204", "", "up"),
         ("/302", "", "up"),
+        (
+            "/h2",
+            "",
+            "unsupported: site.test:PORT: the server speaks only HTTP/2, which this agent lacks",
+        ),
         ("/401", "", "mismatch: 401 Unauthorized"),
         (
             "/camera",

@@ -267,6 +267,7 @@ fn check(
         Ok(stream) => Connection::new(stream),
     };
     connection.offer = offer;
+    connection.offers_http = matches!(target.kind, CheckKind::Http(_));
 
     let address = &target.address;
     let failure = match target.want {

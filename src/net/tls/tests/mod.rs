@@ -59,8 +59,7 @@ fn traced(name: &str) -> Vec<u8> {
 fn client(now: Wall) -> Client<'static> {
     let secret = [traced("secret"), vec![0; 16]].concat().try_into().unwrap();
     let (random, session) = ([0; 32], [0; 32]);
-    let offer = Offer::Usable;
-    Client { name: "", now, judge: &alone, wants_proof: true, offer, random, session, secret }
+    Client { wants_proof: true, random, session, secret, ..Client::new("", &[0; 32], now, &alone) }
 }
 
 /// Judges a chain on a host that knows no authorities.
@@ -435,6 +434,18 @@ fn only_a_server_that_refuses_the_full_offer_is_broken() {
     }
     assert!(is_refusal(&handshake_error(Offer::Usable, Vec::new())));
     assert!(!is_refusal(&handshake_error(Offer::Usable, b"HTTP/1.1 400 Bad Request".to_vec())));
+}
+
+#[test]
+fn a_hello_names_http_and_pure_ml_kem_only_on_request() {
+    let alpn = b"\x00\x10\x00\x0b\x00\x09\x08http/1.1";
+    let ml_kem = [2, 0, 2, 1, 2, 2];
+    for (offers_http, offer) in [(false, Offer::Full), (true, Offer::Usable)] {
+        let client = Client { offers_http, offer, ..Client::new("", &[1; 32], Wall(0), &alone) };
+        let hello = client.hello((29, &[7; 32]), &[]);
+        let contains = |part: &[u8]| hello.windows(part.len()).any(|window| window == part);
+        assert_eq!((contains(alpn), contains(&ml_kem)), (offers_http, offer == Offer::Full));
+    }
 }
 
 #[test]
