@@ -3,11 +3,14 @@
 use std::path::Path;
 
 use crate::base::error::Result;
+use crate::base::json::{self, Field};
+use crate::base::units::Cidr;
 use crate::model::config::{FLEET_BYTES_MAX, Fleet, Placements};
+use crate::net::position::HostNetwork;
 use crate::sys::files::StateFile;
 use crate::sys::log;
 
-fn file(data: &Path) -> StateFile {
+pub(crate) fn file(data: &Path) -> StateFile {
     StateFile::new(data.join("pinned.json"), "a list of pinned targets").with_limit(FLEET_BYTES_MAX)
 }
 
@@ -26,5 +29,21 @@ pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
     let saved = file(data).read().inspect_err(|error| log::line(error));
     let mut placements: Placements = saved.unwrap_or_default().unwrap_or_default();
     placements.adopt(fleet);
+    placements.locate(fleet, lans().as_deref(), &|_| None);
     fleet.assign(Some(&placements));
+}
+
+/// Returns the placements with which a manager will assign new targets of `fleet`. `bytes` is the
+/// content of its [`file()`], or empty if it has none.
+pub(crate) fn foresee(bytes: &[u8], fleet: &Fleet) -> Placements {
+    let saved = json::parse(bytes).ok().and_then(|value| Placements::read(&value).ok());
+    let mut placements = saved.unwrap_or_default();
+    placements.locate(fleet, lans().as_deref(), &|_| None);
+    placements
+}
+
+/// Returns the manager's IPv4 LANs, if they are known.
+pub(crate) fn lans() -> Option<Vec<Cidr>> {
+    // Unit tests must not depend on the network of the machine that runs them.
+    if cfg!(test) { None } else { HostNetwork::read()?.home_networks() }
 }

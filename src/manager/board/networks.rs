@@ -2,12 +2,14 @@
 //! a private address is decided.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::IpAddr;
 
+use super::Board;
 use super::agents::{Agents, LiveAgent};
 use super::rows::{LiveRow, Rows};
 use crate::base::units::{AddressScope, Cidr};
-use crate::model::Name;
 use crate::model::config::{FleetTarget, Location, Outcome, Sighting};
+use crate::model::{FailureKind, Name};
 
 /// The rows, together with the networks of their agents.
 pub(super) struct Networks<'a> {
@@ -20,11 +22,7 @@ impl Networks<'_> {
         let Some(index) = self.agents.find(agent) else { return Sighting::default() };
         let live = &self.agents[index];
         let is_connected = live.connected_link().is_some();
-        let location = match live.origin() {
-            Some(origin) => Some(origin.location(lans)),
-            // The link doesn't leave this process.
-            None => is_connected.then_some(Location::Home),
-        };
+        let location = location(live, lans);
         let mut seen = Sighting { location, is_revoked: is_revoked(live), ..Sighting::default() };
         if let Some(row) = self.rows.layout().row(index, &target.name).map(|row| &self.rows[row]) {
             seen.is_probing = is_connected && !target.paused;
@@ -32,6 +30,11 @@ impl Networks<'_> {
             if live.address_of(&target.name) == Some(&target.address) {
                 seen.outcome = latest_outcome(row);
                 seen.scope = row.scope().filter(|_| seen.outcome != Outcome::Untried);
+                seen.resolves_to_lan = seen.scope == Some(AddressScope::Private)
+                    && lans
+                        .into_iter()
+                        .flatten()
+                        .any(|lan| row.resolved.is_some_and(|ip| lan.contains(ip)));
                 seen.has_succeeded = row.last_success_at.is_some();
             }
         }
@@ -50,6 +53,33 @@ impl Networks<'_> {
             }
         }
         hasher.finish()
+    }
+}
+
+impl Board {
+    /// Returns where `agent` is, if that is known. `lans` are the manager's LANs.
+    pub(crate) fn location(&self, agent: &Name, lans: Option<&[Cidr]>) -> Option<Location> {
+        location(&self.agents[self.agents.find(agent)?], lans)
+    }
+
+    /// Returns each agent that has resolved the host name of `target`, with the address it probed.
+    pub(crate) fn resolved_addresses(&self, target: &Name) -> Vec<(Name, IpAddr)> {
+        let mut addresses = Vec::new();
+        for row in self.rows_named(target).map(|row| &self.rows[row]) {
+            let why = row.last.as_ref().and_then(|last| last.why);
+            if why != Some(FailureKind::Dns) && row.target.address.literal().is_none() {
+                addresses.extend(row.resolved.map(|ip| (row.agent.clone(), ip)));
+            }
+        }
+        addresses
+    }
+}
+
+fn location(agent: &LiveAgent, lans: Option<&[Cidr]>) -> Option<Location> {
+    match agent.origin() {
+        Some(origin) => Some(origin.location(lans)),
+        // The link doesn't leave this process.
+        None => agent.connected_link().map(|_| Location::Home),
     }
 }
 

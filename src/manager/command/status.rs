@@ -1,11 +1,13 @@
 //! `tcpmon-manager status`: the current state of targets and agents, from the running manager.
 
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::text::table::following_table;
-use crate::base::text::{display_width, escape};
+use crate::base::text::{display_width, escape, format_list};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::alerts::receiver::Receiver;
@@ -37,6 +39,8 @@ pub use crate::compat::in_manager_command_status::*;
 
 /// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;
+/// Maximum number of agents that are named for one address.
+const LISTED_AGENTS_MAX: usize = 4;
 const SECOND: Duration = Duration::from_secs(1);
 /// Maximum number of unhealthy targets in the menu's summary.
 const SUMMARY_TARGETS_MAX: usize = 8;
@@ -301,6 +305,7 @@ fn target_details(
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
         + &probers.map(|probers| format!("\nprobed by {probers}\n")).unwrap_or_default()
+        + &describe_resolution(core, target.name)
         + &describe_check(&fleet, target, &snapshot.zone)
         + &url.unwrap_or_default()
         + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
@@ -308,6 +313,18 @@ fn target_details(
         + &following_table([&outage_title, "UNTIL", "LASTED", "WHY"], outages)
         + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
         + &settings_table(&fleet, target.name, columns)
+}
+
+/// Returns a line for each address that the target's host name has resolved to, with its agents.
+fn describe_resolution(core: &Core, target: &Name) -> String {
+    let mut agents: BTreeMap<IpAddr, Vec<Name>> = BTreeMap::new();
+    for (agent, address) in core.board().resolved_addresses(target) {
+        agents.entry(address).or_default().push(agent);
+    }
+    let lines = agents.iter().map(|(address, agents)| {
+        format!("resolved to {address} by {}\n", format_list(agents, LISTED_AGENTS_MAX))
+    });
+    lines.collect()
 }
 
 /// Formats a target's effective settings and their meanings. If that table is wider than `columns`,
@@ -401,7 +418,7 @@ fn receiver_row(
         let parents = fleet.target(target.name).map_or(&[][..], |target| &target.depends_on);
         format!("behind {}", parents.join(", "))
     } else if let Some(deadline) = receiver.waits_until() {
-        format!("waits {} for others", format_age(deadline.since(now).max(SECOND)))
+        format!("for {} more, to combine alerts", format_age(deadline.since(now).max(SECOND)))
     } else {
         receiver.failure().cloned().map(|(_, error)| error).unwrap_or_default()
     };

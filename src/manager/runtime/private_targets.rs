@@ -11,7 +11,6 @@ use crate::manager::pins;
 use crate::model::budget::Cost;
 use crate::model::config::{Fleet, FleetTarget, Location, Outcome, Placements, Sighting};
 use crate::model::{Name, Target};
-use crate::net::position::HostNetwork;
 use crate::probe::allowance::Allowance;
 use crate::probe::heartbeat::Inbox;
 use crate::probe::{self, ProbeRequest};
@@ -47,6 +46,7 @@ impl Core {
     pub(super) fn assign_targets(&self, fleet: &mut Fleet) {
         let mut places = lock(&self.places);
         places.is_unsaved |= places.placements.adopt(fleet);
+        places.is_unsaved |= places.placements.locate(fleet, pins::lans().as_deref(), &|_| None);
         places.learned_from = None;
         fleet.assign(Some(&places.placements));
     }
@@ -87,8 +87,10 @@ impl Core {
         }
 
         let answered_here = std::mem::take(&mut places.answered_here);
-        let lans = HostNetwork::read().and_then(|host| host.home_networks());
+        let lans = pins::lans();
         let board = self.board();
+        let location = |agent: &Name| board.location(agent, lans.as_deref());
+        let has_moved = places.placements.locate(&fleet, lans.as_deref(), &location);
         let learned = places.placements.learn(&fleet, &|target, agent| {
             let seen = board.sighting(target, agent, lans.as_deref());
             if seen.location == Some(Location::Home) && answered_here.contains(&target.name) {
@@ -100,7 +102,7 @@ impl Core {
             }
             seen
         });
-        let has_changed = learned != places.placements;
+        let has_changed = has_moved || learned != places.placements;
         if has_changed {
             places.placements = learned;
             places.is_unsaved = true;
@@ -130,7 +132,7 @@ impl Core {
         }
         let fleet = self.fleet();
         let mut places = lock(&self.places);
-        let lans = HostNetwork::read().and_then(|host| host.home_networks());
+        let lans = pins::lans();
         let board = self.board();
         let mut held = places.placements.held_elsewhere(&fleet, &|target, agent| {
             board.sighting(target, agent, lans.as_deref())

@@ -81,6 +81,9 @@ impl Fleet {
         for target in targets.iter().filter(|target| target.probers().is_none()) {
             let placement = placements.of(target);
             let warning = match placement.and_then(|placement| roster.warning(target, placement)) {
+                None if placement.is_some_and(|placement| placement.is_unconfirmed) => {
+                    unanswered_warning(self, target, sighting)
+                }
                 None if placement.is_some_and(Placement::is_held) => None,
                 None => roster.withheld_warning(target, sighting),
                 warning => warning,
@@ -94,6 +97,24 @@ impl Fleet {
         warnings.extend(self.exposure_warnings(targets, Some(placements)));
         warnings
     }
+}
+
+/// Warns if an address in the manager's LAN that has never answered has been tried in vain.
+fn unanswered_warning(
+    fleet: &Fleet,
+    target: &FleetTarget,
+    sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+) -> Option<String> {
+    let mut outcomes = fleet.agents.iter().map(|agent| sighting(target, &agent.name).outcome);
+    let has_other_sites = fleet.agents.iter().any(|agent| !target.probed_by(&agent.name));
+    (has_other_sites && outcomes.any(|outcome| outcome == Outcome::Unanswered)).then(|| {
+        format!(
+            "{name}: {} has never answered in the manager's network; if the device is at another \
+             site, add it with --group SITE, or run: set {name} group=SITE",
+            target.address.host,
+            name = target.name
+        )
+    })
 }
 
 impl Roster<'_> {
@@ -111,7 +132,7 @@ impl Roster<'_> {
 
     fn reasons(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<String> {
         let mut reasons = Vec::new();
-        if self.candidates.len() > 1 {
+        if self.candidates.len() > 1 || placement.is_some_and(|it| it.stage == Stage::Home) {
             reasons.extend(placement.and_then(|placement| placement.describe(target)));
         }
         for (rule, reason) in [
@@ -166,7 +187,7 @@ impl Roster<'_> {
 
     fn warning(&self, target: &FleetTarget, placement: &Placement) -> Option<String> {
         let name = &target.name;
-        if placement.is_held() && !placement.rivals.is_empty() {
+        if placement.is_held() && !placement.is_unconfirmed && !placement.rivals.is_empty() {
             let holders = format_list(&placement.holders, NAMED_MAX);
             let rivals = format_list(&placement.rivals, NAMED_MAX);
             return Some(format!(
@@ -208,7 +229,7 @@ impl Placement {
         let scope = written_scope(target);
         let subject = match scope {
             _ if self.stage == Stage::Pinned => {
-                return Some("an earlier release pinned its address".to_string());
+                return Some("an earlier release chose them for its address".to_string());
             }
             Some(AddressScope::Own) if !self.private_for.is_empty() => "its loopback address",
             Some(AddressScope::Private) => "its private address",
@@ -216,14 +237,17 @@ impl Placement {
             _ => return None,
         };
         Some(match self.stage {
+            Stage::Home if self.is_unconfirmed => format!("{subject} is in the manager's network"),
             Stage::Home => format!("{subject} has answered in the manager's network"),
             Stage::Elsewhere => {
                 let holders = format_list(&self.holders, NAMED_MAX);
                 let how = if self.rivals.is_empty() { "only" } else { "first" };
-                format!("{subject} has answered {how} at the place of {holders}")
+                format!("{subject} has answered {how} in the network of {holders}")
             }
             Stage::Unanswered => format!("{subject} has answered none of them yet"),
-            _ => format!("{subject} will stay with the first place where it answers"),
+            _ => format!(
+                "{subject} could be in any of their networks; the first to get an answer keeps it"
+            ),
         })
     }
 }

@@ -1,14 +1,15 @@
 //! Finds the place of each private address from the agents' latest results.
 //!
-//! A private address means one device in one place. The manager's LAN has the first claim to it,
-//! then the agents without a group, and then the others. Once a place holds an address, failures
-//! never move it, because a device that has died must not be replaced by its twin in another house.
+//! A private address means one device in one place. An address in the manager's LAN stays there,
+//! whether or not it answers. To any other, the manager's place has the first claim, then the agents
+//! without a group, and then the others. Once a place holds an address, failures never move it,
+//! because a device that is off must not be replaced by its twin in another house.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::placement::{Placement, Placements, Stage, UNTRIED, add_name, key_of, written_scope};
-use super::{Candidate, Roster, Rule};
+use super::{BUILT_IN_ONLY, Candidate, Roster, Rule};
 use crate::base::units::AddressScope;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::{FailureKind, Name, Want};
@@ -63,6 +64,8 @@ pub(crate) struct Sighting {
     pub outcome: Outcome,
     /// The scope of the address that the target's host name last resolved to.
     pub scope: Option<AddressScope>,
+    /// Whether the target's host name last resolved to an address in the manager's LAN.
+    pub resolves_to_lan: bool,
     /// Whether any recent probe has succeeded.
     pub has_succeeded: bool,
     /// Whether the agent's key was revoked, so that it is only a placeholder in the fleet.
@@ -108,11 +111,16 @@ impl Placements {
         }
 
         let roster = Roster::of(fleet);
-        let mut learned = Placements { is_current: self.is_current, ..Placements::default() };
+        let mut learned = self.clone();
+        learned.by_address.clear();
+        learned.pins.clear();
         for (address, targets) in by_address {
-            let mut placement = self.by_address.get(&address).unwrap_or(&UNTRIED).clone();
+            let mut placement = self.of(targets[0]).unwrap_or(&UNTRIED).clone();
             placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
             let witnesses = roster.witnesses(&targets, &placement, sighting);
+            if !self.anchored_elsewhere.contains(&address) {
+                placement.stay_in_lan(&self.home, &targets, &witnesses, sighting);
+            }
             placement.learn(targets[0], &witnesses);
             placement.release_kept(&roster, &targets, &witnesses);
             if placement == *UNTRIED {
@@ -200,6 +208,7 @@ impl Placement {
     /// the only holders.
     fn forget_absent(&mut self, fleet: &Fleet, is_revoked: impl Fn(&Name) -> bool) {
         let agents = || fleet.agents.iter().filter(|agent| !agent.is_implied).chain(&fleet.invited);
+        let had_holders = !self.holders.is_empty();
         for names in [
             &mut self.holders,
             &mut self.rivals,
@@ -209,12 +218,39 @@ impl Placement {
         ] {
             names.retain(|name| agents().any(|agent| agent.name == *name) && !is_revoked(name));
         }
-        self.restart_without_holders();
+        // The manager's LAN can hold an address without having an agent.
+        if had_holders {
+            self.restart_without_holders();
+        }
+    }
+
+    /// Keeps an address in the manager's LAN with the agents that are `home`, until it answers.
+    fn stay_in_lan(
+        &mut self,
+        home: &Placement,
+        targets: &[&FleetTarget],
+        witnesses: &[Witness<'_>],
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) {
+        let mut at_home = witnesses.iter().filter(|it| it.seen.location == Some(Location::Home));
+        if self.is_unclaimed() && at_home.any(|witness| witness.seen.resolves_to_lan) {
+            self.stage = Stage::Home;
+            self.is_unconfirmed = true;
+        }
+        if self.is_unconfirmed || (self.stage == Stage::Home && self.holders.is_empty()) {
+            self.holders.clone_from(&home.holders);
+            // The manager itself probes the address if its LAN has no other agent.
+            let mut agents = home.holders.iter().chain(&*BUILT_IN_ONLY);
+            self.is_unconfirmed &= !agents.any(|agent| {
+                targets.iter().any(|target| sighting(target, agent).outcome == Outcome::Answered)
+            });
+        }
     }
 
     fn restart_without_holders(&mut self) {
         if self.is_held() && self.holders.is_empty() {
             self.stage = Stage::Ungrouped;
+            self.is_unconfirmed = false;
             self.rivals.clear();
             self.private_for.clear();
         }

@@ -3,13 +3,13 @@
 //! The saved form is a list of `{"address", "agents"}` objects, which release 0.3.0 applies as the
 //! `agents` of the targets at that address. It ignores the other members, and an empty list.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
 
-use super::{Roster, Rule};
+use super::{Location, Roster, Rule};
 use crate::base::json::{Field, Value, object_fields};
 use crate::base::keyword::words;
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Cidr};
 use crate::model::Name;
 use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
 
@@ -22,7 +22,7 @@ words! {
         Everyone = "everyone",
         /// Every agent has tried in vain. They keep probing, and their failures count.
         Unanswered = "unanswered",
-        /// The address has answered in the manager's LAN.
+        /// The address belongs to the manager's LAN, or has answered there.
         Home = "home",
         /// The address has answered at another place, but not in the manager's LAN.
         Elsewhere = "elsewhere",
@@ -53,6 +53,14 @@ pub(crate) struct Placement {
     pub(super) kept: Vec<Name>,
     /// The groups of the targets at this address at the time of that upgrade.
     pub(super) kept_groups: Vec<Name>,
+    /// Whether the manager's LAN holds the address although it has never answered there.
+    pub(super) is_unconfirmed: bool,
+}
+
+impl Default for Placement {
+    fn default() -> Placement {
+        UNTRIED.clone()
+    }
 }
 
 /// The placement of an address about which nothing is known yet.
@@ -64,11 +72,22 @@ pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(|| Placement {
     public_for: Vec::new(),
     kept: Vec::new(),
     kept_groups: Vec::new(),
+    is_unconfirmed: false,
 });
 
 impl Placement {
     pub(super) fn is_held(&self) -> bool {
         matches!(self.stage, Stage::Home | Stage::Elsewhere | Stage::Pinned)
+    }
+
+    /// Returns the placement of an address in the manager's LAN that has not answered yet.
+    fn in_lan(holders: Vec<Name>) -> Placement {
+        Placement { stage: Stage::Home, holders, is_unconfirmed: true, ..UNTRIED.clone() }
+    }
+
+    /// Returns whether no agent has a claim to the address, from an answer or an earlier release.
+    pub(super) fn is_unclaimed(&self) -> bool {
+        !self.is_held() && self.kept.is_empty()
     }
 
     /// Makes `agents` the holders if only a place can explain why the target had no other agents.
@@ -147,6 +166,13 @@ pub(crate) struct Placements {
     pub(super) pins: BTreeMap<String, Vec<Name>>,
     /// Whether these rules have been applied to the fleet before.
     pub(super) is_current: bool,
+    /// The placement with which an address in the manager's LAN starts. Its holders are the agents
+    /// that last connected from that LAN.
+    pub(super) home: Placement,
+    /// The manager's IPv4 LANs, as far as they are known. They are not saved.
+    pub(super) lans: Vec<Cidr>,
+    /// The addresses that agents outside the manager's LAN have as anchors. They are not saved.
+    pub(super) anchored_elsewhere: HashSet<String>,
 }
 
 pub(super) fn key_of(target: &FleetTarget) -> String {
@@ -160,7 +186,48 @@ impl Placements {
         let is_private = written_scope(target).is_some_and(|scope| scope != AddressScope::Public);
         let known =
             if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
+        let is_in_lan = written_scope(target) == Some(AddressScope::Private)
+            && self.lans.iter().any(|lan| {
+                target.address.literal().is_some_and(|address| lan.contains(address.ip()))
+            });
+        if !self.anchored_elsewhere.is_empty() && self.anchored_elsewhere.contains(&key_of(target))
+        {
+            return known.filter(|known| !known.is_unconfirmed).or(is_private.then_some(&*UNTRIED));
+        }
+        if is_in_lan && known.is_none_or(Placement::is_unclaimed) {
+            return Some(&self.home);
+        }
         known.or(is_private.then_some(&*UNTRIED))
+    }
+
+    /// Records the manager's `lans` and the agents in them, and returns whether anything has
+    /// changed. Where `lans` or an agent's `location` is unknown, the last known value stays.
+    pub(crate) fn locate(
+        &mut self,
+        fleet: &Fleet,
+        lans: Option<&[Cidr]>,
+        location: &dyn Fn(&Name) -> Option<Location>,
+    ) -> bool {
+        let mut holders = Vec::new();
+        let mut anchors = HashSet::new();
+        for agent in fleet.agents.iter().filter(|agent| !agent.is_implied) {
+            let is_at_home = match location(&agent.name) {
+                Some(location) => location == Location::Home,
+                None => agent.is_built_in() || self.home.holders.contains(&agent.name),
+            };
+            if is_at_home {
+                holders.push(agent.name.clone());
+            } else {
+                anchors.extend(&agent.anchors);
+            }
+        }
+        let lans = lans.unwrap_or(&self.lans).to_vec();
+        let has_changed = holders != self.home.holders || lans != self.lans;
+        self.home = Placement::in_lan(holders);
+        self.lans = lans;
+        let anchored = fleet.targets.iter().filter(|target| anchors.contains(&target.name));
+        self.anchored_elsewhere = anchored.map(key_of).collect();
+        has_changed
     }
 
     /// Takes over from an earlier release, unless that has already happened. Each target keeps the
@@ -194,7 +261,7 @@ pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
 }
 
 /// One entry of the saved list. An entry without an address marks the list as written by a release
-/// that has these rules.
+/// that has these rules, and its `holders` are the agents in the manager's LAN.
 #[derive(Default)]
 struct Saved {
     address: String,
@@ -206,11 +273,12 @@ struct Saved {
     public_for: Vec<Name>,
     kept: Vec<Name>,
     kept_groups: Vec<Name>,
+    is_unconfirmed: bool,
 }
 
 object_fields!(Saved: address, agents, stage, holders or Vec::<Name>::new(),
     rivals or Vec::<Name>::new(), private_for or Vec::<Name>::new(), kept or Vec::<Name>::new(),
-    public_for or Vec::<Name>::new(), kept_groups or Vec::<Name>::new());
+    public_for or Vec::<Name>::new(), kept_groups or Vec::<Name>::new(), is_unconfirmed or false);
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
@@ -226,15 +294,24 @@ impl Field for Placements {
                 public_for,
                 kept,
                 kept_groups,
+                is_unconfirmed,
             } = saved;
             let placement = match stage {
                 _ if address.is_empty() => {
                     placements.is_current = stage.is_some();
+                    placements.home = Placement::in_lan(holders);
                     continue;
                 }
-                Some(stage) => {
-                    Placement { stage, holders, rivals, private_for, public_for, kept, kept_groups }
-                }
+                Some(stage) => Placement {
+                    stage,
+                    holders,
+                    rivals,
+                    private_for,
+                    public_for,
+                    kept,
+                    kept_groups,
+                    is_unconfirmed,
+                },
                 None if agents.is_empty() => continue,
                 None => {
                     Placement { stage: Stage::Pinned, holders: agents.clone(), ..UNTRIED.clone() }
@@ -251,22 +328,23 @@ impl Field for Placements {
     fn write(&self, out: &mut String) {
         let mut list = Vec::new();
         for (address, placement) in &self.by_address {
-            let Placement { stage, holders, rivals, private_for, public_for, kept, kept_groups } =
-                placement.clone();
+            let placement = placement.clone();
             list.push(Saved {
                 address: address.clone(),
                 agents: self.pins.get(address).cloned().unwrap_or_default(),
-                stage: Some(stage),
-                holders,
-                rivals,
-                private_for,
-                public_for,
-                kept,
-                kept_groups,
+                stage: Some(placement.stage),
+                holders: placement.holders,
+                rivals: placement.rivals,
+                private_for: placement.private_for,
+                public_for: placement.public_for,
+                kept: placement.kept,
+                kept_groups: placement.kept_groups,
+                is_unconfirmed: placement.is_unconfirmed,
             });
         }
         if self.is_current {
-            list.push(Saved { stage: Some(Stage::Pinned), ..Saved::default() });
+            let holders = self.home.holders.clone();
+            list.push(Saved { stage: Some(Stage::Pinned), holders, ..Saved::default() });
         }
         list.write(out);
     }

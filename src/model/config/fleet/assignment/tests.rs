@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::*;
 use crate::base::json::{self, Field};
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Cidr};
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::{DownWhen, Wall};
 
@@ -36,6 +36,7 @@ struct Play {
     locations: HashMap<&'static str, Location>,
     /// The latest letter of each agent. See [`Play::see`].
     outcomes: HashMap<&'static str, char>,
+    lans: Vec<Cidr>,
 }
 
 impl Play {
@@ -51,7 +52,16 @@ impl Play {
         let mut fleet = parse(&format!(r#"{{{AGENTS}, "targets": [{target}]}}"#));
         let placements = Placements::default();
         fleet.assign(Some(&placements));
-        Play { fleet, placements, locations, outcomes: HashMap::new() }
+        Play { fleet, placements, locations, outcomes: HashMap::new(), lans: Vec::new() }
+    }
+
+    /// Puts the manager into the LAN of [`NAS`], and returns who probes before any further result.
+    fn enter_lan(&mut self) -> String {
+        self.lans = vec!["192.168.1.0/24".parse().unwrap()];
+        let location = |agent: &Name| self.locations.get(agent.as_str()).copied();
+        self.placements.locate(&self.fleet, Some(&self.lans), &location);
+        self.fleet.assign(Some(&self.placements));
+        probers(&self.fleet)
     }
 
     /// A fleet that an earlier release has been monitoring from all agents, with `pins` saved.
@@ -74,7 +84,7 @@ impl Play {
             self.placements.learn(&self.fleet, &|target, agent| self.sighting(target, agent));
         // Every step also survives a restart.
         let saved = Placements::read(&json::parse(self.placements.json().as_bytes()).unwrap());
-        assert_eq!(saved.as_ref(), Ok(&self.placements));
+        assert_eq!(saved.unwrap().by_address, self.placements.by_address);
         self.fleet.assign(Some(&self.placements));
         probers(&self.fleet)
     }
@@ -94,7 +104,19 @@ impl Play {
             _ => (Outcome::Untried, None),
         };
         let has_succeeded = outcome == Outcome::Answered;
-        Sighting { location, is_probing, outcome, scope, has_succeeded, is_revoked: letter == 'r' }
+        let resolves_to_lan = !self.lans.is_empty()
+            && target.address.literal().is_none()
+            && scope == Some(AddressScope::Private);
+        let is_revoked = letter == 'r';
+        Sighting {
+            location,
+            is_probing,
+            outcome,
+            scope,
+            resolves_to_lan,
+            has_succeeded,
+            is_revoked,
+        }
     }
 
     fn warnings(&self) -> String {
@@ -166,6 +188,53 @@ fn a_private_address_stays_with_one_place() {
             assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
         }
     }
+}
+
+#[test]
+fn an_address_in_the_managers_lan_stays_there_even_if_it_never_answers() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.enter_lan(), "attic local");
+    for (outcomes, has_hint) in
+        [(".+++.", false), ("x+++x", true), ("++++x", false), ("x+++x", false)]
+    {
+        assert_eq!(play.see(outcomes), "attic local", "{outcomes}");
+        assert_eq!(play.warnings().contains("--group"), has_hint, "{outcomes}");
+    }
+
+    let mut play = Play::new(r#""nas nas.example.org:445""#);
+    play.enter_lan();
+    assert_eq!(play.see("x+++x"), "attic local");
+
+    let mut play = Play::new(r#""nas 192.168.2.10:445""#);
+    assert_eq!(play.enter_lan(), "attic cabin porch local?");
+    assert_eq!(play.see("x+x.x"), "cabin porch");
+}
+
+#[test]
+fn the_managers_lan_yields_to_existing_places_and_to_anchors() {
+    let mut play = Play::new(NAS);
+    play.see("x+x.x");
+    assert_eq!(play.enter_lan(), "cabin porch");
+
+    let mut play = Play::new(NAS);
+    play.enter_lan();
+    play.see("x+x.x");
+    play.fleet.agents[1].anchors.push(play.fleet.targets[0].name.clone());
+    play.enter_lan();
+    assert_eq!(play.see("x+x.x"), "cabin porch");
+}
+
+#[test]
+fn the_manager_probes_its_lan_until_an_agent_appears_there() {
+    let mut play = Play::new(NAS);
+    play.fleet.agents.retain(|agent| !agent.is_built_in());
+    let attic = play.locations.remove("attic").unwrap();
+    assert_eq!(play.enter_lan(), "local");
+    assert_eq!(play.see("-++++"), "local");
+    play.locations.insert("attic", attic);
+    play.enter_lan();
+    assert_eq!(play.see(".+++x"), "attic");
+    assert_eq!(play.warnings(), "");
 }
 
 #[test]
@@ -334,7 +403,7 @@ fn the_reason_admits_that_another_place_has_answered() {
     play.see("xxx.x");
     assert_eq!(play.see("x+x+x"), "cabin porch");
     let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
-    assert!(reason.ends_with("answered first at the place of cabin, porch"), "{reason}");
+    assert!(reason.ends_with("answered first in the network of cabin, porch"), "{reason}");
 }
 
 #[test]
