@@ -171,7 +171,7 @@ pub fn change<T>(
 /// A saved change to a fleet file.
 pub(crate) struct Revision {
     /// The previous content, or `None` if the file is new.
-    before: Option<Vec<u8>>,
+    pub before: Option<Vec<u8>>,
     after: String,
     /// The access that other users had, if the change has taken it away.
     withdrawn: Option<OthersAccess>,
@@ -479,6 +479,10 @@ fn catalogue_files(data: &Path) -> CatalogueFiles<StateFile> {
 /// Saves the path and content of the fleet file in the data directory. Files that are already up to
 /// date are not rewritten.
 pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
+    // The file may have been edited by hand since a removal.
+    if files::modified(path) > files::modified(&previous_path(data)) {
+        discard_previous(data)?;
+    }
     let copy = copy_path(data);
     let path = absolute_path(path);
     let path = path.to_string_lossy();
@@ -490,6 +494,31 @@ pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
     }
     if !has_content(&copy, bytes) {
         files::replace(&copy, bytes)?;
+    }
+    Ok(())
+}
+
+/// Returns the file in which `remove` keeps the fleet file as it was, until the next edit.
+pub(crate) fn previous_path(data: &Path) -> PathBuf {
+    data.join("fleet.previous")
+}
+
+/// Saves the input as the [previous fleet file](previous_path) of a data directory, or deletes that
+/// file if the input is empty.
+pub(crate) const KEEP_PREVIOUS: FileOperation = FileOperation("@keep-previous", |data, bytes| {
+    if bytes.is_empty() {
+        files::remove(&previous_path(data))?;
+    } else {
+        files::ensure_dir(data)?;
+        files::replace(&previous_path(data), bytes)?;
+    }
+    Ok(None)
+});
+
+/// Deletes the [previous fleet file](previous_path), which would undo later edits too.
+pub(crate) fn discard_previous(data: &Path) -> Result<()> {
+    if files::exists(&previous_path(data)) {
+        KEEP_PREVIOUS.run(data, b"")?;
     }
     Ok(())
 }

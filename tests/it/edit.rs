@@ -42,6 +42,45 @@ fn an_edit_is_in_effect_when_the_command_returns() {
 }
 
 #[test]
+fn a_removal_can_be_undone_until_the_next_edit() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &[]);
+    let copy = site.path("manager/fleet.previous");
+    command(&site, &["add", "job=heartbeat:1d"]).code(0);
+    let before = fs::read(site.path("fleet.json")).unwrap();
+    command(&site, &["remove", "*"])
+        .code(0)
+        .stdout_has("t0, job removed")
+        .stdout_has("revoked the URL of job\n")
+        .stdout_has("fleet.previous")
+        .stdout_has("can't restore");
+    command(&site, &["reload", "--json"]).code(0).stdout_has(r#""applied":true"#);
+    assert_eq!(fs::read(&copy).unwrap(), before);
+    #[cfg(unix)]
+    assert_eq!(std::os::unix::fs::MetadataExt::mode(&copy.metadata().unwrap()) & 0o077, 0);
+
+    command(&site, &["add", "job=heartbeat:1d"]).code(0);
+    assert!(!copy.exists());
+}
+
+#[test]
+fn likely_mistakes_get_a_pointer() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &["--listen", "127.0.0.1:0"]);
+    for (name, group, is_warned) in
+        [("a", "shop1", false), ("b", "shop2", false), ("c", "shop1", false), ("d", "sohp1", true)]
+    {
+        let added = command(&site, &["add", &format!("{name}=heartbeat:1d"), "--group", group]);
+        assert_eq!(added.stdout.contains("did you mean shop1?"), is_warned, "{}", added.stdout);
+    }
+    for (word, hint) in [("ls", "status"), ("rm", "remove"), ("logs", "stderr"), ("stop", "pause")]
+    {
+        run(program("tcpmon-manager").arg(word)).code(2).stderr_has(hint);
+    }
+    command(&site, &["invite", "pi", "--config", "other.json"]).code(1).stderr_has("manager uses");
+}
+
+#[test]
 fn an_edit_that_the_manager_rejects_is_undone() {
     let site = Site::new(1);
     let _manager = serve(&site, &[]);

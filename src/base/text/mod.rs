@@ -112,8 +112,17 @@ pub fn closest_match<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) 
     (distance <= distance_max).then_some(candidate)
 }
 
-/// Returns the Levenshtein distance between `a` and `b`, counted in bytes.
+/// Returns the Levenshtein distance between `a` and `b`, counted in bytes. If they differ only in
+/// two adjacent bytes that are swapped, that counts as one edit.
 fn edit_distance(a: &str, b: &str) -> usize {
+    let common = a.bytes().zip(b.bytes()).take_while(|(x, y)| x == y).count();
+    if let ([x, y, rest @ ..], [v, w, other @ ..]) =
+        (&a.as_bytes()[common..], &b.as_bytes()[common..])
+    {
+        if x == w && y == v && rest == other {
+            return 1;
+        }
+    }
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, x) in a.bytes().enumerate() {
         let mut diagonal = std::mem::replace(&mut row[0], i + 1);

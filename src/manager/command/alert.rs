@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::json;
 use crate::base::units::format_latency;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA, data_dir, fleet_path};
 use crate::manager::command::{control_client, owner};
@@ -28,11 +29,13 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_alert::*;
 
+const WARNING: &str = "warning: ";
+
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager alert",
     about: "Sends a test message to an alert receiver, and reports the result.",
-    usage: &["tcpmon-manager alert test NAME [--config FILE]"],
-    opts: &[CONFIG_IN_USE, DATA],
+    usage: &["tcpmon-manager alert test NAME [--json] [--config FILE]"],
+    opts: &["--json  print the result as a JSON document", CONFIG_IN_USE, DATA],
     more: "",
     free_max: 2,
 };
@@ -48,7 +51,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         if let Some(response) =
             control_client::send_request(&data_dir(args)?, &["alert", "test", name])?
         {
-            return Ok(response);
+            return Ok(render(args, response));
         }
     }
     owner::run_as_owner(args, |args| {
@@ -57,7 +60,21 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let attempt = test_notification(&fleet, rule, files::host_name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
-        Ok(describe_result(rule, result, start)?)
+        Ok(render(args, describe_result(rule, result, start)?))
+    })
+}
+
+/// Returns the text of [`describe_result`], or with `--json` the same as a document.
+fn render(args: &Args, text: String) -> String {
+    if !args.flag("--json") {
+        return text;
+    }
+    let warnings = text.lines().filter_map(|line| line.strip_prefix(WARNING));
+    let warnings: Vec<String> = warnings.map(str::to_string).collect();
+    json::document(|o| {
+        o.str("alert", &args.positionals()[1])
+            .field("delivered", &true)
+            .field("warnings", &warnings);
     })
 }
 
@@ -101,10 +118,10 @@ fn describe_result(
     for refused in &receipt.refused {
         let hint =
             if refused.is_temporary { "a real alert would be retried" } else { "check \"to\"" };
-        out += &format!("warning: {refused}; {hint}\n");
+        out += &format!("{WARNING}{refused}; {hint}\n");
     }
     if let Some(warning) = receipt.warning {
-        out += &format!("warning: {warning}\n");
+        out += &format!("{WARNING}{warning}\n");
     }
     Ok(out)
 }

@@ -51,6 +51,8 @@ pub(super) struct Edited<T> {
     pub output: T,
     /// Whether the file has changed.
     pub is_changed: bool,
+    /// The content that the edit has replaced, if there was any.
+    pub previous: Option<Vec<u8>>,
 }
 
 impl FleetEditor<'static> {
@@ -109,14 +111,17 @@ impl FleetEditor<'_> {
         })?;
         let Some(revision) = revision else {
             self.reload()?;
-            return Ok(Edited { output, is_changed: false });
+            return Ok(Edited { output, is_changed: false, previous: None });
         };
 
         let loaded = match &self.caller {
             Caller::Menu { core: Some(core), .. } => core.load(&self.path),
             _ => self.reload(),
         };
-        let Err(error) = loaded else { return Ok(Edited { output, is_changed: true }) };
+        let Err(error) = loaded else {
+            data.map(fleet_file::discard_previous).transpose()?;
+            return Ok(Edited { output, is_changed: true, previous: revision.before });
+        };
         if revision.undo(&self.path)? {
             if self.reload().is_ok() {
                 let hint = if revision.made_private() { PRIVATE_FILE_HINT } else { "" };

@@ -3,7 +3,7 @@
 //! The running manager creates and deletes the keys. The command edits the fleet file itself,
 //! because the manager's user may not have permission to write it.
 
-use std::io::IsTerminal;
+use std::io::{self, IsTerminal, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
@@ -11,8 +11,9 @@ use std::sync::Arc;
 use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::units::{AddressScope, Host, HostPort};
-use crate::manager::command::args::{self, DATA, fleet_path};
+use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client;
+use crate::manager::command::editor::{FleetEditor, JSON};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
@@ -28,13 +29,14 @@ pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
     about: "Adds an agent to the fleet file, and prints the command that lets it join.",
     usage: &[
-        "tcpmon-manager invite NAME [--group NAME] [--public-address HOST:PORT] [--json] [--data DIR]",
+        "tcpmon-manager invite NAME [--group NAME] [--public-address HOST:PORT] [--json] [--config FILE] [--data DIR]",
     ],
     opts: &[
         "--group NAME  the agent's site; only the site's agents probe the targets in this group",
         "--public-address HOST:PORT  where agents reach this manager (default: the address of \
          this host, and the port of --listen)",
         "--json  print the invitation and the command as a JSON document",
+        CONFIG_IN_USE,
         DATA,
     ],
     more: "The manager must be running and listening for agents. The printed command works once \
@@ -47,8 +49,8 @@ pub const INVITE: Program = Program {
 pub const REVOKE: Program = Program {
     name: "tcpmon-manager revoke",
     about: "Revokes an agent's key for good, and removes the agent from the fleet file.",
-    usage: &["tcpmon-manager revoke NAME [--data DIR]"],
-    opts: &[DATA],
+    usage: &["tcpmon-manager revoke NAME [--json] [--data DIR]"],
+    opts: &[JSON, DATA],
     more: "If a target or group names only this agent, it stays in the file without a key. \
            Private addresses that only this agent reached are tried again by the others.",
     free_max: 1,
@@ -60,6 +62,16 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     let address = address.map(|address| address.to_string());
     let group = args.parsed("--group", str::parse::<Name>)?;
     let data = args::data_dir(args)?;
+
+    if let Some(running) = args::running_fleet_path(args).filter(|_| args.flag("--config")) {
+        if FleetEditor::open(args)?.ask.is_none() {
+            let running = running.display();
+            return Err(Error::new(format!(
+                "the running manager uses {running} instead; to reach another manager, add --data DIR"
+            ))
+            .into());
+        }
+    }
 
     let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
@@ -90,7 +102,8 @@ fn add_invited_agent(
     group: Option<&Name>,
     invitation: &str,
 ) -> Result<String> {
-    fleet_file::revise(path, Some(data), KeyRule::Waived, |fleet| {
+    let (warning, _) = fleet_file::revise(path, Some(data), KeyRule::Waived, |fleet| {
+        let warning = group.and_then(|group| fleet.new_group_warning(group));
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
             Some(agent) => agent.use_join_key(),
             None => fleet.agents.push(FleetAgent::new(name.clone(), Contact::DialsIn)),
@@ -98,12 +111,16 @@ fn add_invited_agent(
         if let Some(group) = group {
             fleet.add_to_group(name, group);
         }
-        Ok(())
+        Ok(warning)
     })?;
     control_client::send_request_or_fail(data, &[control_client::LOAD])?;
+    if let Some(warning) = warning {
+        // Scripts run the standard output as a command.
+        let _ = writeln!(io::stderr(), "{warning}");
+    }
 
     let mut out = join_command(invitation) + "\n";
-    if std::io::stdout().is_terminal() {
+    if io::stdout().is_terminal() {
         out += &format!("\nRun this on {name}. It works once, within a day.\n");
         out += &public_address_hint(invitation).unwrap_or_default();
     }
@@ -199,7 +216,9 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         ))));
     }
 
-    let (message, _) = fleet_file::revise(&path, Some(&data), KeyRule::Waived, |fleet| {
+    // An older fleet file could let the agent in again.
+    fleet_file::discard_previous(&data)?;
+    let ((message, stays), _) = fleet_file::revise(&path, Some(&data), KeyRule::Waived, |fleet| {
         let message = remove_revoked(fleet, &name, &path)?;
         // If the agent stays in the fleet, give it a random key that nobody knows. It would
         // otherwise fall back to the default key file, which may hold the very key that is being
@@ -208,10 +227,19 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         if stays && fleet.defaults.key_file.is_some() {
             LOCK_OUT.run(&data, name.as_str().as_bytes())?;
         }
-        Ok(message)
+        Ok((message, stays))
     })?;
-    control_client::send_request(&data, &[control_client::LOAD])?;
-    Ok(message)
+    let is_applied = control_client::send_request(&data, &[control_client::LOAD])?.is_some();
+    if !args.flag("--json") {
+        return Ok(message);
+    }
+    Ok(json::document(|o| {
+        o.field("changed", &true)
+            .str("file", &path.to_string_lossy())
+            .field("applied", &is_applied)
+            .field("agent", &name)
+            .field("removed", &!stays);
+    }))
 }
 
 /// Removes a revoked agent from the fleet, and returns the message for the user.

@@ -79,7 +79,7 @@ pub const COMMANDS: &[(&Program, Command)] = &[
 const SYNONYMS: &[(&[&str], &str)] = &[
     (&["mute", "snooze", "ack", "acknowledge"], "silence"),
     (&["unmute"], "unsilence"),
-    (&["disable", "stop", "suspend"], "pause"),
+    (&["disable", "suspend"], "pause"),
     (&["enable", "unpause"], "resume"),
     (&["edit", "change", "modify", "update", "rename", "config", "get"], "set"),
     (&["delete", "del", "rm"], "remove"),
@@ -129,15 +129,31 @@ fn forward_to_manager(args: &Args) -> Result<String, EarlyExit> {
 /// Builds the error for an unknown command, suggesting a similar name if there is one.
 fn unknown_command(name: &str) -> EarlyExit {
     let names: Vec<&str> = COMMANDS[1..].iter().map(|(program, _)| program.command()).collect();
-    let synonym = SYNONYMS.iter().find(|(words, _)| words.contains(&name));
-    let similar = match synonym {
-        Some((_, command)) => Some(*command),
-        None => text::closest_match(name, names.iter().copied()),
-    };
-    let hint = match similar {
-        _ if name == "join" => ": run tcpmon-agent join on the agent's host".to_string(),
-        Some(similar) => format!(": did you mean {similar}?"),
-        None => format!("; the commands are {}", names.join(", ")),
+    let similar = text::closest_match(name, names.iter().copied());
+    let hint = match (synonym_hint(name), similar) {
+        (Some(hint), _) => format!(": {hint}"),
+        (None, Some(similar)) => format!(": did you mean {similar}?"),
+        (None, None) => format!("; the commands are {}", names.join(", ")),
     };
     EarlyExit::Usage(format!("unknown command {}{hint}", text::redact::redact_input(name)))
+}
+
+/// Says what to do instead of `word`, if that is commonly tried as a command.
+fn synonym_hint(word: &str) -> Option<String> {
+    let hint = match word {
+        "join" => "run tcpmon-agent join on the agent's host",
+        "stop" => {
+            "pause NAME stops probing a target; to stop the manager, press Ctrl-C where it runs, \
+             or stop its service"
+        }
+        "log" | "logs" => {
+            "status NAME and report show outages; the manager logs to its stderr, or as a service \
+             to journalctl -u tcpmon-manager"
+        }
+        _ => {
+            let (_, command) = SYNONYMS.iter().find(|(words, _)| words.contains(&word))?;
+            return Some(format!("did you mean {command}?"));
+        }
+    };
+    Some(hint.to_string())
 }

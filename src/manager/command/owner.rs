@@ -19,6 +19,7 @@ pub const DELEGATED_OPERATIONS: &[FileOperation] = &[
     keygen::WRITE_KEYS,
     menu::WRITE_PASSWORD,
     rehearse::REHEARSE,
+    fleet_file::KEEP_PREVIOUS,
     fleet_file::READ,
     fleet_file::REPLACE,
 ];

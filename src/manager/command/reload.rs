@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use crate::base::error::Result;
-use crate::manager::command::args::{DATA, data_dir};
+use crate::base::json;
+use crate::manager::command::args::{DATA, data_dir, running_fleet_path};
 use crate::manager::command::control_client::{LOAD, send_request_or_fail};
 use crate::manager::command::status::describe_monitoring;
 use crate::manager::runtime::Core;
@@ -12,8 +13,8 @@ use crate::sys::cli::{Args, EarlyExit, Program};
 pub(super) const PROGRAM: Program = Program {
     name: "tcpmon-manager reload",
     about: "Makes the running manager apply its fleet file now.",
-    usage: &["tcpmon-manager reload [--data DIR]"],
-    opts: &[DATA],
+    usage: &["tcpmon-manager reload [--json] [--data DIR]"],
+    opts: &["--json  print the outcome as a JSON document", DATA],
     more: "The manager notices a changed file by itself within seconds. This command waits for the \
            outcome: the exit code is 1 if no manager is running, or if the file is rejected, in \
            which case its problems are printed and the previous configuration stays active.",
@@ -21,7 +22,12 @@ pub(super) const PROGRAM: Program = Program {
 };
 
 pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
-    Ok(send_request_or_fail(&data_dir(args)?, &[LOAD])?)
+    let text = send_request_or_fail(&data_dir(args)?, &[LOAD])?;
+    if !args.flag("--json") {
+        return Ok(text);
+    }
+    let file = running_fleet_path(args).map(|path| path.display().to_string());
+    Ok(json::document(|o| _ = o.field("applied", &true).or_null("file", file)))
 }
 
 /// Handles a [`LOAD`] request in the running manager.

@@ -156,6 +156,13 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
 
     hints.extend(secret_hints(before, after));
 
+    let pairs = before.targets.iter().zip(&after.targets);
+    let new_group =
+        pairs.filter(|(old, new)| old.group != new.group).find_map(|(_, new)| new.group.as_ref());
+    if after.groups == before.groups {
+        hints.extend(new_group.and_then(|group| before.new_group_warning(group)));
+    }
+
     let used: HashSet<&Name> = after.targets.iter().filter_map(|t| t.group.as_ref()).collect();
     for group in after.groups.iter().skip(before.groups.len()) {
         let name = &group.name;
@@ -208,8 +215,11 @@ fn write_change(o: &mut Object<'_>, change: &Change) {
 /// Returns the text that says what an edit has changed.
 pub(super) fn describe(editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) -> String {
     let SetOutcome { changes, hints } = &edited.output;
+    // The `was` key that a rename adds only repeats the old name.
+    let is_rename = changes.iter().any(|change| change.key == "name");
+    let changes: Vec<_> = changes.iter().filter(|it| !(is_rename && it.key == "was")).collect();
     let mut lines: Vec<String> =
-        changes.iter().take(LISTED_CHANGES_MAX).map(Change::to_string).collect();
+        changes.iter().take(LISTED_CHANGES_MAX).map(|change| change.to_string()).collect();
     if changes.len() > LISTED_CHANGES_MAX {
         lines.push(format!("and {}", pluralize(changes.len() - LISTED_CHANGES_MAX, "more change")));
     }

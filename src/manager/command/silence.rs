@@ -43,8 +43,12 @@ pub const SILENCE: Program = Program {
 pub const UNSILENCE: Program = Program {
     name: "tcpmon-manager unsilence",
     about: "Lifts silences before they expire.",
-    usage: &["tcpmon-manager unsilence PATTERN...|--all [--data DIR]"],
-    opts: &["--all  lift every silence", DATA],
+    usage: &["tcpmon-manager unsilence PATTERN...|--all [--json] [--data DIR]"],
+    opts: &[
+        "--all  lift every silence",
+        "--json  print what is still muted as a JSON document",
+        DATA,
+    ],
     more: "Give the same PATTERN that you gave to silence, or one that matches several of them.\n\
            To end a maintenance window, run maintenance PATTERN none.",
     free_max: PATTERNS_MAX,
@@ -78,12 +82,17 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let request = SilenceRequest::Silence { targets, from, until, until_up, note };
     let before = core.silences().entries(&core.fleet(), now);
     let confirmation = core.mute_in_zone(&request, "", Some(zone))?;
+    Ok(render_change(core, args, &before, confirmation))
+}
+
+/// Returns the `confirmation` of a change, or with `--json` what is muted now, as opposed to `before`.
+fn render_change(core: &Core, args: &Args, before: &[MutePeriod], confirmation: String) -> String {
     if !args.flag("--json") {
-        return Ok(confirmation + "\n");
+        return confirmation + "\n";
     }
     let after = core.silences().entries(&core.fleet(), core.now());
     let is_unchanged = before.len() == after.len() && after.iter().all(|new| before.contains(new));
-    Ok(json::document(|o| _ = o.field("changed", &!is_unchanged).field("muted", &after)))
+    json::document(|o| _ = o.field("changed", &!is_unchanged).field("muted", &after))
 }
 
 /// Handles `unsilence` in the running manager.
@@ -93,7 +102,9 @@ pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
         (texts @ [_, ..], false) => Some(resolve_patterns(texts, &core.fleet())?),
         _ => return Err(Error::new("expected PATTERN or --all")),
     };
-    Ok(core.mute(&SilenceRequest::Unsilence(selection), "")? + "\n")
+    let before = core.silences().entries(&core.fleet(), core.now());
+    let confirmation = core.mute(&SilenceRequest::Unsilence(selection), "")?;
+    Ok(render_change(core, args, &before, confirmation))
 }
 
 /// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.

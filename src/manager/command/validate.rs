@@ -13,7 +13,7 @@ use crate::manager::command::tokens;
 use crate::manager::fleet_file::{
     KeyFiles, effective_key_rule, find_problems, list_problems, read_bytes,
 };
-use crate::model::config::{Fleet, Problem, misspelled_scheme};
+use crate::model::config::{Fleet, Problem, scheme_problem};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
 
@@ -161,7 +161,7 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
     })
 }
 
-/// Warns about misspelled URL schemes in the targets of a fleet file. This needs the raw file,
+/// Warns about URL schemes that are misspelled or need UDP in the targets of a fleet file. This needs the raw file,
 /// because parsing discards the schemes.
 fn scheme_warnings(file: &[u8]) -> Vec<String> {
     let file = encoding::normalize(file);
@@ -169,7 +169,7 @@ fn scheme_warnings(file: &[u8]) -> Vec<String> {
     let mut warnings = Vec::new();
     for (index, target) in targets.into_iter().flatten().enumerate() {
         let address = target.get("address").unwrap_or(target).str().unwrap_or_default();
-        if let Some(problem) = misspelled_scheme(&address) {
+        if let Some(problem) = scheme_problem(&address) {
             warnings.push(format!("targets[{index}]: {problem}"));
         }
     }

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::rows::{AddOutcome, PING_HINT, add_rows};
+use super::rows::{AddOutcome, add_rows};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::encoding;
 use crate::base::units::format_size;
@@ -41,8 +41,9 @@ pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> R
     }
     if outcome.invalid > 0 {
         outcome.skipped.truncate(1);
-    } else if outcome.lacks_port {
-        outcome.skipped.push(PING_HINT.to_string());
+    } else if !outcome.skipped.is_empty() {
+        outcome.skipped.extend(outcome.ignored.iter().cloned());
+        outcome.skipped.extend(outcome.remedies.iter().map(|remedy| remedy.to_string()));
     }
     if outcome.skipped.is_empty() {
         Ok(outcome)

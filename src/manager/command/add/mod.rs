@@ -12,6 +12,8 @@ use std::process::ExitCode;
 use crate::base::error::Result;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{FleetEditor, JSON};
+use crate::manager::fleet_file::READ;
+use crate::manager::pins;
 use crate::model::Name;
 use crate::model::config::edit::{self, Setting};
 use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
@@ -74,15 +76,21 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         _ => None,
     };
 
+    let pins_file = editor.data.as_deref().map(pins::file);
+    let saved_placements =
+        pins_file.and_then(|file| READ.run(file.path(), b"").ok()?).unwrap_or_default();
     let edited = editor.edit(|fleet| {
+        let new_group = group.as_ref().and_then(|group| fleet.new_group_warning(group));
         let mut outcome = match &list {
             Some(list) => list::add_list(fleet, list, group.as_ref())?,
             None => add_typed(fleet, args.positionals(), group.as_ref())?,
         };
         if !settings.is_empty() {
             fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
-            rows::describe_new_targets(fleet, &mut outcome);
         }
+        outcome.ignored.extend(new_group);
+        let placements = pins::foresee(&saved_placements, fleet);
+        rows::describe_new_targets(fleet, &mut outcome, &placements);
         let targets = if args.flag("--json") { named_targets(fleet, &outcome) } else { Vec::new() };
         Ok((outcome, targets))
     })?;

@@ -5,7 +5,7 @@
 //! under its name.
 
 use crate::base::text::truncate;
-use crate::model::config::{Service, default_name_for};
+use crate::model::config::{Service, default_name_for, to_title};
 use crate::model::{CheckKind, Name, TargetAddress};
 
 /// Maximum length, in bytes, of a name component that is derived from free text.
@@ -62,6 +62,18 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
 fn name_after(address: &TargetAddress) -> String {
     let name = default_name_for(address);
     if name.starts_with('-') { format!("ip6{name}") } else { name }
+}
+
+/// Returns whether `name` is one that [`candidates`] could have chosen for `row`, with or without a
+/// group in front or a suffix behind.
+pub(super) fn fits(row: &Service, name: &Name) -> bool {
+    let own = row.names.first().map(|name| sanitize(name)).unwrap_or_default();
+    own.is_empty() || format!("-{name}-").contains(&format!("-{own}-"))
+}
+
+/// Returns the title for a target that the user called `text`, if that can't be its name.
+pub(super) fn title(text: &str) -> Option<String> {
+    Some(to_title(text)).filter(|title| !title.is_empty() && sanitize(text) != text)
 }
 
 /// Returns whether `text` has letters that can't be transliterated for use in a name, such as

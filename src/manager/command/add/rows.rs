@@ -1,27 +1,28 @@
 //! Adds a target for each typed or imported row that the fleet doesn't have yet, and describes the
 //! outcome.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::net::IpAddr;
 
 use super::{LISTED_NAMES_MAX, fail_on_problems, names};
 use crate::base::error::Result;
 use crate::base::secret::Credentials;
-use crate::base::text::{format_list, truncate};
+use crate::base::text::format_list;
 use crate::base::units::Host;
 use crate::model::config::{
-    Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, Service, SkipReason,
-    default_name_for, misspelled_scheme, quoted,
+    Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, SCHEMES_HINT, Service,
+    SkipReason, USES_UDP, default_name_for, has_udp_scheme, quoted, scheme_problem,
+    unspoken_scheme,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
 
-pub(super) const PING_HINT: &str = "to ping a host that has no port, write it as ping://HOST";
+const PING_HINT: &str =
+    "to ping a host that has no port, give it the Type ping in a table, or write it as ping://HOST";
+const COLLISION_HINT: &str = "rows with the same address may be devices at different sites: give each row an existing group, or import each site with --group";
 
-/// If the user enters a name with letters that can't be transliterated for use in a target name,
-/// the original name is saved as the target's comment. This is the maximum length of that comment
-/// in bytes.
-const TYPED_NAME_BYTES_MAX: usize = 200;
+/// Maximum number of rows that are named as present under another name or in a group.
+const LISTED_ALIASES_MAX: usize = 100;
 
 /// The outcome of adding a list of targets to a fleet.
 #[derive(Debug, Default)]
@@ -30,6 +31,8 @@ pub struct AddOutcome {
     pub(super) added: Vec<String>,
     /// For each input row whose target was already in the fleet, that target's name.
     pub(super) present: Vec<Name>,
+    /// A note for each such row whose target has another name, or a group that the row lacks.
+    aliases: Vec<String>,
     /// One message for each input row that was skipped, with the reason.
     pub(super) skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
@@ -54,8 +57,10 @@ pub struct AddOutcome {
     stores_secret: bool,
     /// The names of the new ping targets.
     pinged: Vec<String>,
-    /// Whether an input row was skipped only because it has no port.
-    pub(super) lacks_port: bool,
+    /// What to do about the skipped rows.
+    pub(super) remedies: BTreeSet<&'static str>,
+    /// The names of the new targets whose URL names a protocol that no check speaks, by its scheme.
+    port_only: BTreeMap<String, Vec<String>>,
     /// The first new target that was written as `dns://HOST:PORT`, without a name to look up. Such
     /// a target sends no DNS query, and only checks that the TCP port is open.
     dns_port: Option<FleetTarget>,
@@ -67,9 +72,15 @@ impl AddOutcome {
     /// Returns hints about anything in the new targets that may surprise the user.
     pub(crate) fn hints(&self) -> Vec<String> {
         let mut hints = self.ignored.clone();
+        if !self.aliases.is_empty() {
+            let aliases = format_list(&self.aliases, LISTED_ALIASES_MAX);
+            hints.push(format!(
+                "already present: {aliases}; for a device at another site, add --group SITE"
+            ));
+        }
         if !self.renamed.is_empty() {
             let renamed = format_list(&self.renamed, LISTED_NAMES_MAX);
-            hints.push(format!("a name can have only Latin letters, so {renamed}; to change a name, run: set NAME name=NEW"));
+            hints.push(format!("a name can have only Latin letters, so {renamed}, with the original as the title; to change a name, run: set NAME name=NEW"));
         }
         if !self.pinged.is_empty() {
             let names = format_list(&self.pinged, LISTED_NAMES_MAX);
@@ -83,14 +94,36 @@ impl AddOutcome {
         if self.stores_secret {
             hints.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
-        if self.lacks_port {
-            hints.push(PING_HINT.to_string());
+        hints.extend(self.remedies.iter().map(|remedy| remedy.to_string()));
+        for (scheme, names) in &self.port_only {
+            let names = format_list(names, LISTED_NAMES_MAX);
+            hints.push(format!("{names}: there is no check for {scheme}://, so this only checks that the TCP port is open"));
         }
         if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
             hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));
         }
         hints.extend(self.unexpanded.clone());
         hints
+    }
+
+    /// Records that the fleet has a `target` for `row`. `is_repeated` says whether an earlier row
+    /// stood for that target too, although the two may be different devices.
+    fn record_present(&mut self, row: &Service, target: &FleetTarget, is_repeated: bool) {
+        let label = label(row);
+        let name = &target.name;
+        if is_repeated {
+            self.skipped.push(format!("{label} has the same address as an earlier row ({name})"));
+            self.remedies.insert(COLLISION_HINT);
+            return;
+        }
+        self.present.push(name.clone());
+        match &target.group {
+            Some(group) if row.group.is_none() => {
+                self.aliases.push(format!("{label} (as {name} in the group {group})"));
+            }
+            _ if names::fits(row, name) => {}
+            _ => self.aliases.push(format!("{label} (as {name})")),
+        }
     }
 
     /// Returns `self` if no input row was skipped, and otherwise an error that lists the reasons.
@@ -105,9 +138,7 @@ impl fmt::Display for AddOutcome {
         write!(f, "{} added, {} already present", self.added.len(), self.present.len())?;
         match self.skipped.len() {
             0 => {}
-            count @ ..=LISTED_NAMES_MAX => {
-                write!(f, ", {count} left out: {}", self.skipped.join(", "))?
-            }
+            1 => write!(f, ", 1 left out: {}", self.skipped[0])?,
             count => write!(f, ", {count} left out:\n  {}", self.skipped.join("\n  "))?,
         }
         if !self.added.is_empty() {
@@ -148,14 +179,23 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
 
     let mut outcome = AddOutcome::default();
     let mut next_numbers = HashMap::new();
+    // The targets that earlier rows of a list stood for.
+    let mut listed = HashSet::new();
     for row in rows {
         match new_target(row, fleet, &index, &mut next_numbers) {
-            Ok(RowTarget::Present(name)) => outcome.present.push(name),
+            Ok(RowTarget::Present(target)) => {
+                let is_repeated = !row.is_named && !listed.insert(target.name.clone());
+                outcome.record_present(row, target, is_repeated);
+            }
             Ok(RowTarget::New(mut target)) => {
+                listed.insert(target.name.clone());
                 outcome.added.push(target.name.to_string());
+                target.title = row.names.first().and_then(|typed| names::title(typed));
                 if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
                     outcome.renamed.push(format!("{} is {}", quoted(typed), target.name));
-                    target.comment = Some(truncate(typed, TYPED_NAME_BYTES_MAX).to_string());
+                }
+                if let Some(scheme) = unspoken_scheme(&row.text) {
+                    outcome.port_only.entry(scheme).or_default().push(target.name.to_string());
                 }
                 if let Some(cron) = target.kind.cron_mut() {
                     let zone = fleet.zone_of(target.group.as_ref());
@@ -180,9 +220,12 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 fleet.targets.push(*target);
             }
             Err(SkipReason::Unsupported(reason)) => {
-                outcome.lacks_port |= reason == NO_PORT;
-                let (text, _) = Credentials::take_from(&row.text);
-                outcome.skipped.push(format!("{} {reason}", row.names.first().unwrap_or(&text)));
+                outcome.remedies.extend(match reason {
+                    NO_PORT => Some(PING_HINT),
+                    USES_UDP => Some(SCHEMES_HINT),
+                    _ => None,
+                });
+                outcome.skipped.push(format!("{} {reason}", label(row)));
             }
             Err(SkipReason::Unparsable(expected)) => {
                 outcome.skipped.push(format!("{}: {expected}", quoted(&row.text)));
@@ -191,13 +234,22 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
         }
     }
 
-    describe_new_targets(fleet, &mut outcome);
+    describe_new_targets(fleet, &mut outcome, &Placements::default());
     outcome
+}
+
+/// Returns the row's name or, if it has none, its text without any password.
+fn label(row: &Service) -> String {
+    row.names.first().cloned().unwrap_or_else(|| Credentials::take_from(&row.text).0)
 }
 
 /// Records in `outcome` who will probe its new targets, which are the last ones of `fleet`, and
 /// whether they contain a secret.
-pub(super) fn describe_new_targets(fleet: &Fleet, outcome: &mut AddOutcome) {
+pub(super) fn describe_new_targets(
+    fleet: &Fleet,
+    outcome: &mut AddOutcome,
+    placements: &Placements,
+) {
     let first_new = fleet.targets.len() - outcome.added.len();
     outcome.stores_secret =
         fleet.targets[first_new..].iter().any(FleetTarget::has_literal_credentials);
@@ -209,9 +261,8 @@ pub(super) fn describe_new_targets(fleet: &Fleet, outcome: &mut AddOutcome) {
     let mut fleet = fleet.clone();
     fleet.targets.drain(..first_new);
     fleet.inherit_group_agents();
-    let untried = Placements::default();
-    fleet.assign(Some(&untried));
-    outcome.probers = fleet.describe_all(fleet.targets.iter(), &untried);
+    fleet.assign(Some(placements));
+    outcome.probers = fleet.describe_all(fleet.targets.iter(), placements);
     let exposed = fleet.exposure_warnings(&fleet.targets, None);
     outcome.probers.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
 
@@ -243,36 +294,34 @@ fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
 }
 
 /// Returns the targets that are indexed under `key`.
-fn look_up<'a>(
-    fleet: &'a Fleet,
-    index: &'a TargetIndex,
-    key: &str,
-) -> impl Iterator<Item = &'a FleetTarget> + use<'a> {
-    index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position])
+fn look_up<'f>(fleet: &'f Fleet, index: &TargetIndex, key: &str) -> Vec<&'f FleetTarget> {
+    index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position]).collect()
 }
 
 /// The target that an input row stands for.
-enum RowTarget {
+enum RowTarget<'f> {
     New(Box<FleetTarget>),
-    /// The fleet already has the target, under this name.
-    Present(Name),
+    Present(&'f FleetTarget),
 }
 
 /// Builds the target for one entry of the input, unless the fleet already has that target.
 ///
 /// Duplicates are normally detected by address and group. Heartbeat checks and targets typed on the
 /// command line are compared by name and address instead. For a URL, the HTTP request must match
-/// too.
+/// too. If the entry has a group, only that group's targets count.
 ///
 /// Fails if the entry is invalid or unsupported, or if it is compared by name and a different
 /// target already has that name.
-fn new_target(
+fn new_target<'f>(
     row: &Service,
-    fleet: &Fleet,
+    fleet: &'f Fleet,
     index: &TargetIndex,
     next_numbers: &mut HashMap<String, usize>,
-) -> Result<RowTarget, SkipReason> {
-    if let Some(message) = misspelled_scheme(&row.text) {
+) -> Result<RowTarget<'f>, SkipReason> {
+    if !row.is_named && has_udp_scheme(&row.text) {
+        return Err(SkipReason::Unsupported(USES_UDP));
+    }
+    if let Some(message) = scheme_problem(&row.text) {
         return Err(SkipReason::Unparsable(message));
     }
     let (address, exchange) = row.endpoint.clone()?;
@@ -286,9 +335,9 @@ fn new_target(
     if let Some(group) = &row.group {
         // Devices at different locations often have the same name. If the name is already taken
         // outside this group, prefix it with the group's name.
-        let is_taken = look_up(fleet, index, &names[0])
-            .any(|other| other.group != row.group && (other.group.is_some() || !is_named));
-        if is_taken {
+        let is_taken = look_up(fleet, index, &names[0]).iter().any(|it| it.group != row.group);
+        let prefixed = look_up(fleet, index, &format!("{group}-{}", names[0]));
+        if is_taken || prefixed.iter().any(|target| target.group == row.group) {
             for name in &mut names {
                 *name = format!("{group}-{name}");
             }
@@ -296,28 +345,36 @@ fn new_target(
     }
 
     let key = if is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
-    let present = look_up(fleet, index, &key).find(|target| {
-        has_same_url(&target.exchange, &exchange) && (!is_named || address == target.full_address())
+    let counts = |target: &&FleetTarget| row.group.is_none() || target.group == row.group;
+    let present = look_up(fleet, index, &key).into_iter().filter(counts).find(|target| {
+        // Earlier releases ignored a list's type column, and importing it again must add nothing.
+        let lacks_only_type = target.exchange == Exchange::default() && !row.text.contains("://");
+        (lacks_only_type || has_same_url(&target.exchange, &exchange))
+            && (!is_named || address == target.full_address())
     });
     // Also look for an existing target that has no explicit name, and so is named after its
     // address.
-    let default_name = default_name_for(&address);
-    let unnamed = look_up(fleet, index, &default_name).find(|target| {
+    let unnamed = look_up(fleet, index, &default_name_for(&address));
+    let unnamed = unnamed.into_iter().filter(counts).find(|target| {
         let is_unnamed = row.names.is_empty() && target.name.as_str().starts_with('-');
         is_unnamed && target.full_address() == address
     });
     if let Some(target) = present.or(unnamed) {
-        return Ok(RowTarget::Present(target.name.clone()));
+        return Ok(RowTarget::Present(target));
     }
-    if is_named {
-        if let Some(target) = look_up(fleet, index, &key).next() {
-            let name = &target.name;
-            let address = target.full_address();
-            let message = format!(
-                "target {name} already exists, with the address {address}; to change it, run: set {name} address=ADDRESS"
-            );
-            return Err(SkipReason::Unparsable(message));
-        }
+    if let Some(target) = look_up(fleet, index, &key).first().filter(|_| is_named) {
+        let name = &target.name;
+        let address = target.full_address();
+        let place = target.group.as_ref().map(|group| format!(" in the group {group}"));
+        let remedy = if target.group == row.group {
+            format!("to change it, run: set {name} address=ADDRESS")
+        } else {
+            "choose another name".to_string()
+        };
+        return Err(SkipReason::Unparsable(format!(
+            "target {name} already exists{}, with the address {address}; {remedy}",
+            place.unwrap_or_default()
+        )));
     }
 
     let name = unused_name(names, index, next_numbers).parse().map_err(SkipReason::Unparsable)?;

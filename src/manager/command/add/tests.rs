@@ -18,33 +18,33 @@ fn added(fleet: &mut Fleet, list: &str) -> String {
 #[test]
 fn tables_are_read_in_any_form() {
     for list in [
-        "Table 1,,\nname,host,port\nnas,10.0.0.7,445\n,,\nweb,h,80",
-        "Our servers;;\n\"Port\";\"IP address\";\"Name\";\"Note\"\n445.0;10.0.0.7;nas;x y\n80;h;web;",
-        "1,nas,10.0.0.7,445\n2,web,h,80",
-        "Server;IP-Adresse;Port\nnas;10.0.0.7;445\nweb;h;80",
-        "nas\t10.0.0.7:445\nweb\th:80",
-        "| no table |\nURL,Service\ntcp://10.0.0.7:445,nas\nh:80,web",
-        "* nas 10.0.0.7 445\n* web h:80 # the shop",
-        "Name Host     Port\n---- ----     ----\nnas  10.0.0.7  445\nweb  h          80",
-        "| Name | HOST:PORT |\n|---|:---|\n| nas | `10.0.0.7:445` |\n| web | h:80 |",
-        " host     | port | name\n----------+------+-----\n 10.0.0.7 |  445 | nas\n h | 80 | web\n(2 rows)",
-        "Owner\tIP\tBackup\tPort\tName\n\t10.0.0.7\t10.0.0.9\t445\tnas\nx\th\t\t80\tweb",
-        "||Name|Host|Port|\n||nas|10.0.0.7|445|\n|x|web|h|80|",
-        "\tname,host,port\n\tnas,10.0.0.7,445\n\tweb,h,80",
-        "Of 10:15\nnas 10.0.0.7 445\nname,host,port\nweb,h,80,a remark",
-        "sep=;\nnas;10.0.0.7;445\nweb;h;80",
-        "#,Host,Name,Port\n1,10.0.0.7,nas,445\n2,h,web,80 # the shop",
-        "Note,Name,Host,Port\n\"R #3\",nas,10.0.0.7,445\n,web,h,80",
-        ";Network;;Service\nName;IP;VLAN;Port\nnas;10.0.0.7;12;445\n\nName;IP;VLAN;Port\nweb;h;12;80",
-        "Name;IP;\"TCP\nport\"\nnas;10.0.0.7;445\nweb;h;80",
-        "Maszyna;Numer;Brama\nnas;10.0.0.7;445\nweb;h;80",
-        "Source IP;Destination IP;Port;Name\n10.1.0.1;10.0.0.7;445;nas\n10.1.0.1;h;80;web",
-        "NAME   TYPE       CLUSTER-IP   PORT(S)\nnas    ClusterIP  10.0.0.7/24  445:31000/TCP\nweb    ClusterIP  h            80/TCP",
-        r#"[{"name": "nas", "port": 445, "hostname": "10.0.0.7"}, {"name": "web", "url": "tcp://h:80"}]"#,
-        "```yaml\n- name: nas\n  host: 10.0.0.7:445\n- {name: web, host: h, port: 80}\n```",
-        "- name: nas\n  url: tcp://10.0.0.7:445\n- name: web\n  url: \"tcp://h:80\"",
+        "Table 1,,\nname,host,port\nnas,10.0.0.7,445\n,,\nweb,h.lan,80",
+        "Our servers;;\n\"Port\";\"IP address\";\"Name\";\"Note\"\n445.0;10.0.0.7;nas;x y\n80;h.lan;web;",
+        "1,nas,10.0.0.7,445\n2,web,h.lan,80",
+        "Server;IP-Adresse;Port\nnas;10.0.0.7;445\nweb;h.lan;80",
+        "nas\t10.0.0.7:445\nweb\th.lan:80",
+        "| no table |\nURL,Service\ntcp://10.0.0.7:445,nas\nh.lan:80,web",
+        "* nas 10.0.0.7 445\n* web h.lan:80 # the shop",
+        "Name Host     Port\n---- ----     ----\nnas  10.0.0.7  445\nweb  h.lan          80",
+        "| Name | HOST:PORT |\n|---|:---|\n| nas | `10.0.0.7:445` |\n| web | h.lan:80 |",
+        " host     | port | name\n----------+------+-----\n 10.0.0.7 |  445 | nas\n h.lan | 80 | web\n(2 rows)",
+        "Owner\tIP\tBackup\tPort\tName\n\t10.0.0.7\t10.0.0.9\t445\tnas\nx\th.lan\t\t80\tweb",
+        "||Name|Host|Port|\n||nas|10.0.0.7|445|\n|x|web|h.lan|80|",
+        "\tname,host,port\n\tnas,10.0.0.7,445\n\tweb,h.lan,80",
+        "Of 10:15\nnas 10.0.0.7 445\nname,host,port\nweb,h.lan,80,a remark",
+        "sep=;\nnas;10.0.0.7;445\nweb;h.lan;80",
+        "#,Host,Name,Port\n1,10.0.0.7,nas,445\n2,h.lan,web,80 # the shop",
+        "Note,Name,Host,Port\n\"R #3\",nas,10.0.0.7,445\n,web,h.lan,80",
+        ";Network;;Service\nName;IP;VLAN;Port\nnas;10.0.0.7;12;445\n\nName;IP;VLAN;Port\nweb;h.lan;12;80",
+        "Name;IP;\"TCP\nport\"\nnas;10.0.0.7;445\nweb;h.lan;80",
+        "Maszyna;Numer;Brama\nnas;10.0.0.7;445\nweb;h.lan;80",
+        "Source IP;Destination IP;Port;Name\n10.1.0.1;10.0.0.7;445;nas\n10.1.0.1;h.lan;80;web",
+        "NAME   TYPE       CLUSTER-IP   PORT(S)\nnas    ClusterIP  10.0.0.7/24  445:31000/TCP\nweb    ClusterIP  h.lan            80/TCP",
+        r#"[{"name": "nas", "port": 445, "hostname": "10.0.0.7"}, {"name": "web", "url": "tcp://h.lan:80"}]"#,
+        "```yaml\n- name: nas\n  host: 10.0.0.7:445\n- {name: web, host: h.lan, port: 80}\n```",
+        "- name: nas\n  url: tcp://10.0.0.7:445\n- name: web\n  url: \"tcp://h.lan:80\"",
     ] {
-        assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445, web h:80", "{list}");
+        assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445, web h.lan:80", "{list}");
     }
 }
 
@@ -61,8 +61,8 @@ fn the_same_list_adds_nothing_again() {
             "Web-shop 10.0.0.9:80, Web-shop-443 10.0.0.9:443, Kueche-alt 10.0.0.8:80, 10.0.0.7-80 10.0.0.7:80",
         ),
         ("db 10.0.0.8:5432\ndb 10.0.0.9:5432", "db 10.0.0.8:5432, db-5432 10.0.0.9:5432"),
-        ("https://h/a\nhttps://h/b\nh:443", "h-443 h:443, h-443-2 h:443"),
-        ("a=h:1 b=h:2\nc=H:1", "a h:1, b h:2"),
+        ("https://h/a\nhttps://h/b", "h-443 h:443, h-443-2 h:443"),
+        ("a=h:1 b=h:2\nc=H:1", "a h:1, b h:2, c has the same address as an earlier row (a)"),
         (
             r#"[{"targets":["10.0.0.1:9100","[::1]:9100"],"labels":{"job":"a:b"}}]"#,
             "10.0.0.1-9100 10.0.0.1:9100, ip6--1-9100 [::1]:9100",
@@ -74,7 +74,7 @@ fn the_same_list_adds_nothing_again() {
     ] {
         let mut fleet = Fleet::default();
         assert_eq!(added(&mut fleet, list), expected, "{list}");
-        assert_eq!(added(&mut fleet, list), "", "{list}");
+        assert!(add_rows(&mut fleet, &parse_service_list(list)).added.is_empty(), "{list}");
     }
 }
 
@@ -90,17 +90,21 @@ fn each_port_goes_with_its_own_host() {
         ),
         ("Name;IP;Port\ns3;`10.0.0.9` (direct);9000", "s3 10.0.0.9:9000"),
         ("Name;IP;Port\ndns;10.0.0.1, 10.0.0.2;53", "dns 10.0.0.1:53, dns-53 10.0.0.2:53"),
+        (
+            "Name;IP;Port\ndns;10.0.0.1 / 10.0.0.2;53",
+            "dns 10.0.0.1:53, 10.0.0.2 follows another address in its cell without a comma",
+        ),
         ("UIs: http://a/x (first), http://b/x (second)", "UIs a:80, UIs-80 b:80"),
         ("Host;Port;Status\n10.0.0.9;80;online", "10.0.0.9-80 10.0.0.9:80"),
         ("- targets:\n  - localhost\n  - h:22", "h-22 h:22, localhost has no port"),
         // Rows that go on, and one that only lacks its host.
         (
             "| Name | IP | Port |\n| git | 10.0.0.9 | 80 |\n| - SSH | | 22 |\n| printer | | 631 |",
-            "git 10.0.0.9:80, SSH 10.0.0.9:22, printer has no host",
+            "git 10.0.0.9:80, SSH 10.0.0.9:22, printer has no usable IP address or host name",
         ),
         (
             "Host;Service;Port\nweb01;http;80\n;ssh;22\n;Total;2",
-            "web01 web01:80, web01-ssh web01:22, Total has no host",
+            "web01 web01:80, web01-ssh web01:22, Total has no usable IP address or host name",
         ),
     ] {
         assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
@@ -111,19 +115,22 @@ fn each_port_goes_with_its_own_host() {
 fn what_can_not_be_watched_is_left_out_with_its_reason() {
     let expected = "\"x\": expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
     for (list, reasons) in [
-        ("time01;10.0.0.2;udp;123", "time01 is UDP"),
-        ("Host;Port\ndns;53/open/udp", "dns is UDP"),
-        ("ntp1;123;udp", "ntp1 is UDP"),
-        ("Name;IP;Port;Action\ntelnet;10.0.0.5;23;DENY", "telnet is blocked"),
-        ("Name;IP;Port\npcs;10.0.0.10/.11;22", "pcs has no host"),
-        ("Name;IP;Port;Service\ntime01;10.0.0.2;123;NTP", "time01 is UDP"),
-        ("Name;IP;Port\ndns;10.0.0.2;53 (UDP)", "dns is UDP"),
+        ("time01;10.0.0.2;udp;123", "time01 uses UDP, which can't be checked"),
+        ("Host;Port\ndns;53/open/udp", "dns uses UDP, which can't be checked"),
+        ("ntp1;123;udp", "ntp1 uses UDP, which can't be checked"),
+        ("Name;IP;Port;Action\ntelnet;10.0.0.5;23;DENY", "telnet is listed as blocked"),
+        ("Name;IP;Port\npcs;10.0.0.10/.11;22", "pcs has no usable IP address or host name"),
+        (
+            "Name;IP;Port;Service\ntime01;10.0.0.2;123;NTP",
+            "time01 uses UDP, which can't be checked",
+        ),
+        ("Name;IP;Port\ndns;10.0.0.2;53 (UDP)", "dns uses UDP, which can't be checked"),
         ("Name;IP;Port\nprinter;10.0.0.5;-", "printer has no port"),
-        ("Name;IP;Port\nmedia;10.0.0.5;8000-8010", "media has a range of ports"),
-        ("name;host;port\nnas;;445", "nas has no host"),
-        ("Name Host Port\nnas 445", "nas has no host"),
-        ("Host;Port\nTotal;2", "Total has no host"),
-        ("Name;IP;Port\nnet;10.0.0.0/24;443", "net has no host"),
+        ("Name;IP;Port\nmedia;10.0.0.5;8000-8010", "media has a range of ports instead of one"),
+        ("name;host;port\nnas;;445", "nas has no usable IP address or host name"),
+        ("Name Host Port\nnas 445", "nas has no usable IP address or host name"),
+        ("Host;Port\nTotal;2", "Total has no usable IP address or host name"),
+        ("Name;IP;Port\nnet;10.0.0.0/24;443", "net has no usable IP address or host name"),
         ("nas 10.0.0.7", "nas has no port"),
         ("x", expected),
         (
@@ -182,7 +189,6 @@ fn typed_names_are_kept_or_refused() {
                 "\"web=ssh://h\": target web already exists, with the address h:443; to change it, run: set web address=ADDRESS",
             ),
         ),
-        ("time=udp://h:123", Err("time is UDP")),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
         let added =
@@ -245,11 +251,11 @@ fn surprising_names_schemes_and_groups_come_with_a_next_step() {
         "targets":["[::1]:25"]}"#;
     for (list, group, expected) in [
         ("[::1]:22", "home", "new: ip6--1-22"),
-        ("Сервер;10.0.0.7;445", "home", "so \"Сервер\" is 10.0.0.7-445; to change"),
+        ("Сервер;10.0.0.7;445", "home", "so \"Сервер\" is 10.0.0.7-445, with the original"),
         ("shop htps://h:443", "home", "did you mean https://?"),
         ("switch [fe80::7]:22", "home", "such as [fe80::7%eth0]:22"),
         ("nas 10.0.0.7:445", "shop", "tcpmon-manager invite NAME --group shop"),
-        ("[::1]:25", "home", "0 added, 1 already present"),
+        ("[::1]:25", "", "0 added, 1 already present"),
     ] {
         let mut fleet =
             crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
@@ -369,14 +375,125 @@ fn a_group_column_counts_if_it_names_an_existing_group() {
             "name,address,Customer\nnas,10.0.0.7:445,Acme\ndisk,10.0.0.7:445,Beta",
             None,
             "nas 10.0.0.7:445",
-            "0 already present, 1 left out: disk has the same private address",
+            "0 already present, 1 left out: disk has the same address",
         ),
-        ("name,address,Customer\nnas,h:445,Acme", None, "nas h:445", "no such group: \"Acme\""),
+        ("name,address,Customer\nnas,h:445,Acme", None, "nas h:445", "creates one): \"Acme\""),
     ] {
         let (targets, output) = imported(list, group).unwrap();
         assert_eq!(targets, expected, "{list}");
         assert!(output.contains(note) && output.contains("ignored") != note.is_empty(), "{output}");
     }
+}
+
+#[test]
+fn a_recognised_heading_decides() {
+    let nas = "nas 10.0.0.7:445";
+    for list in [
+        "Name,IP address,Gateway,Port\nnas,10.0.0.7,10.0.0.1,445",
+        "Gerät;Gateway-IP;IP-Adresse;TCP-Port\nnas;10.0.0.1;10.0.0.7;445",
+        "Name,Firmware,Build,IPv4Address,Port\nnas,6.5.28.14,1.2.3.4,10.0.0.7,445",
+        "Name,IP,Switch port,Uplink port,Port\nnas,10.0.0.7,12,24,445",
+        "Name,Public IP,IP,Port\nnas,203.0.113.1,10.0.0.7,445",
+        "Name,DNS server,Printer IP,SMB port\nnas,10.0.0.53,10.0.0.7,445",
+        "User name,Room,Hostname,Management IP,Port\nann,B2,nas,10.0.0.7,445",
+        "Name,Manual,Host,Port\nnas,https://example.org/,10.0.0.7,445",
+        "Name,IP,Port,Protocol,Note\nnas,10.0.0.7,445,,not UDP",
+        "Name,MAC,IP,Port,Seen\nnas,0:1:2:3:4:5,10.0.0.7,445,2026-12-01 10:15",
+        "Name,Firmware,Where,Port\nnas,6.5.28.14,10.0.0.7,445",
+        r#"[{"name": "nas", "gateway_ip": "10.0.0.1", "lan_ip": "10.0.0.7", "port": 445}]"#,
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), nas, "{list}");
+    }
+}
+
+#[test]
+fn a_row_without_a_usable_address_is_left_out_and_named() {
+    for list in [
+        "Name,IP address,Gateway,Port\npc,DHCP,10.0.0.1,80",
+        "Name,IP address,Port\npc,dynamisch,80",
+        "Name,IP address,Port\npc,0.0.0.0,80",
+        "Name,Internal IP,External IP,Port\npc,,203.0.113.1,80",
+        "Name,Host,IP,Port\npc,hypervisor.example.org,,80",
+        "Hostname,IP,Domain,Port\npc,DHCP,example.org,80",
+        "Name,IP,Switch,Port\npc,10.0.0.9,core,12",
+        "Name,IP,Port\npc,10.0.0.9,Gi1/0/12",
+        "Room,Name,IP,Port\nB2,old,10.9.9.9,443\n,pc,,80",
+        "Room,Thing,IP,Port\nB2,old,10.9.9.9,443\n,pc,,80",
+        "Name  IP address   Gateway   Port\npc                 10.0.0.1  80",
+    ] {
+        let (targets, output) = imported(list, None).unwrap_or_else(|error| (String::new(), error));
+        assert!(targets.is_empty() && output.contains("pc"), "{list}: {targets}: {output}");
+    }
+    let list = "Name,IP,FQDN,Port\npc,DHCP,pc.example.org,80";
+    assert_eq!(added(&mut Fleet::default(), list), "pc pc.example.org:80");
+}
+
+#[test]
+fn rows_that_may_belong_to_different_customers_are_never_merged_in_silence() {
+    for (rows, expected) in [
+        (
+            "bakery,a,10.0.0.1,1\n,till,10.0.0.7,1\ndental-office,b,10.0.0.1,1\n,fax,10.0.0.7,1",
+            "fax",
+        ),
+        ("Acme,till,10.0.0.7,1\nBeta,till,10.0.0.7,1", "1 left out: till"),
+        ("bakery,till,10.0.0.7,1\nBeta,fax,10.0.0.7,1", "1 left out: fax"),
+        ("Acme,fax,10.9.9.9,443", "fax"),
+    ] {
+        for heading in ["Customer", "Client", "Whose"] {
+            let list = format!("{heading},Name,IP,Port\n{rows}");
+            let (targets, output) = imported(&list, None).unwrap();
+            assert!(output.contains(expected) && !targets.contains("fax"), "{list}: {output}");
+        }
+    }
+}
+
+#[test]
+fn only_the_targets_of_the_named_group_are_already_present() {
+    let mut fleet = Fleet::default();
+    for (typed, group, expected) in [
+        ("router=10.0.0.1", "", "router"),
+        ("router=10.0.0.1", "mum", "mum-router"),
+        ("router=10.0.0.1", "mum", ""),
+        ("router=10.0.0.2", "dad", "dad-router"),
+        ("router=10.0.0.1", "", ""),
+        ("10.0.0.3", "", "10.0.0.3-ping"),
+        ("10.0.0.3", "mum", "mum-10.0.0.3-ping"),
+    ] {
+        let group = group.parse().ok();
+        let outcome = super::add_typed(&mut fleet, &[typed.to_string()], group.as_ref()).unwrap();
+        assert_eq!(outcome.added.concat(), expected, "{typed} in {group:?}");
+    }
+}
+
+#[test]
+fn a_name_that_had_to_be_changed_becomes_the_title() {
+    let mut fleet = Fleet::default();
+    added(&mut fleet, "Name;Host;Port\nDrucker Büro;h;1\nСервер;h;2\nnas;h;3");
+    let titles: Vec<_> = fleet.targets.iter().map(|target| target.title.as_deref()).collect();
+    assert_eq!(titles, [Some("Drucker Büro"), Some("Сервер"), None]);
+}
+
+#[test]
+fn a_scheme_is_refused_if_it_needs_udp_and_explained_if_it_only_connects() {
+    let add = |address: &str| {
+        let outcome = super::add_typed(&mut Fleet::default(), &[format!("a={address}")], None);
+        outcome.map(|outcome| outcome.hints().concat()).map_err(|error| error.to_string())
+    };
+    for address in ["snmp://h", "SNMP://h:161", "ntp://h:123", "tftp://h/a", "syslog://h:514"] {
+        let error = add(address).unwrap_err();
+        assert!(["UDP", "https", "ping", "dns"].iter().all(|word| error.contains(word)), "{error}");
+    }
+    for address in ["mqtt://h", "rtsp://h:554/live"] {
+        assert!(add(address).unwrap().contains("TCP port is open"), "{address}");
+    }
+    for address in ["tcp://h:514", "tls://h", "ssh://h", "https://h/?next=snmp://h"] {
+        assert_eq!(add(address), Ok(String::new()), "{address}");
+    }
+    for list in ["a snmp://h:1161", "a snmp://h", "Name,Host,Port,Type\na,h,1161,SNMP"] {
+        assert!(added(&mut Fleet::default(), list).contains("UDP"), "{list}");
+    }
+    let list = "Name,Host,Port,Service,Protocol\nlog,h,514,syslog,TCP";
+    assert_eq!(added(&mut Fleet::default(), list), "log h:514");
 }
 
 #[test]
@@ -429,8 +546,8 @@ endpoints:
         Shop-db db.example.org:5432, nas nas.lan:445";
     assert_eq!(targets, expected);
     for part in [
-        "2 left out: nightly job has no host, example.org is a DNS query",
-        r#"keys: "ui", "headers", "conditions", "token", "dns_resolve_server";"#,
+        "2 left out:\n  nightly job has no usable IP address or host name\n  example.org is a DNS query",
+        r#"keys: "conditions", "dns_resolve_server", "headers", "token", "ui""#,
     ] {
         assert!(output.contains(part) && !output.contains("hunter2"), "{output}");
     }
@@ -438,7 +555,11 @@ endpoints:
     let udp: String = (1..=12).map(|number| format!("t{number};h;123;;\n")).collect();
     let table = format!("Our devices\nName;Host;Port;Owner;Spare\nweb;h;80;Ann;\n{udp}");
     let (_, output) = imported(&table, None).unwrap();
-    for part in ["\n  t12 is UDP\n", "keys: \"Owner\";", "ignored lines: \"Our devices\""] {
+    for part in [
+        "\n  t12 uses UDP, which can't be checked\n",
+        "keys: \"Owner\"\n",
+        "ignored lines: \"Our devices\"",
+    ] {
         assert!(output.contains(part), "{output}");
     }
 }

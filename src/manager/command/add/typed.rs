@@ -128,11 +128,7 @@ fn next_target<'a>(words: &mut VecDeque<&'a str>) -> Option<Service> {
         names: if name.is_empty() { Vec::new() } else { vec![name.to_string()] },
         is_named: true,
         group: None,
-        endpoint: if address.to_ascii_lowercase().starts_with("udp://") {
-            Err(SkipReason::Unsupported("is UDP"))
-        } else {
-            parse_endpoint(&address, has_equals_sign).map_err(SkipReason::Unparsable)
-        },
+        endpoint: parse_endpoint(&address, has_equals_sign).map_err(SkipReason::Unparsable),
     })
 }
 
@@ -205,7 +201,6 @@ mod tests {
             ("nas", EXPECTED),
             ("nas=", EXPECTED),
             ("web interval", EXPECTED),
-            ("time=udp://h:123", "is UDP"),
         ] {
             assert_eq!(parsed(args), expected, "{args}");
         }

@@ -8,9 +8,9 @@ use super::{Console, Menu};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::format_list;
 use crate::manager::command::editor::{Caller, EditCommand, FleetEditor};
-use crate::manager::command::{COMMANDS, add, live, maintenance, remove, set, zone};
+use crate::manager::command::{COMMANDS, add, live, maintenance, remove, set, synonym_hint, zone};
 use crate::manager::fleet_file;
-use crate::model::config::{Contact, Fleet, KeyRule};
+use crate::model::config::KeyRule;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::Owner;
 
@@ -28,6 +28,14 @@ const EDIT_COMMANDS: [(&Program, EditCommand); 6] = [
 pub(super) fn find_program(name: &str) -> Option<&'static Program> {
     let mut programs = COMMANDS[1..].iter().map(|(program, _)| *program);
     programs.find(|program| program.command() == name)
+}
+
+/// Fails with the right command if `word` is one that people commonly try instead.
+pub(super) fn refuse_synonym(word: &str) -> Result<()> {
+    match synonym_hint(word) {
+        Some(hint) => Err(Error::new(format!("unknown command {word}: {hint}"))),
+        None => Ok(()),
+    }
 }
 
 pub(super) fn is_edit_command(name: &str) -> bool {
@@ -110,16 +118,14 @@ impl Menu<'_> {
             "remove" if args.flag("--config") => Some(format!("Remove {}?", list(words))),
             "remove" => {
                 let mut fleet = fleet_file::read(&self.fleet_path())?;
-                let count_invited = |fleet: &Fleet| {
-                    fleet.agents.iter().filter(|agent| agent.contact == Contact::DialsIn).count()
-                };
-                let invited = count_invited(&fleet);
                 let removed = remove::remove_entries(&mut fleet, words)?;
-                let warning = if count_invited(&fleet) < invited {
-                    "A removed agent is locked out until you invite it again. "
-                } else {
-                    ""
-                };
+                let mut warning = String::new();
+                if !removed.locked_out.is_empty() {
+                    warning += "A removed agent is locked out until you invite it again. ";
+                }
+                if !remove::revoked_urls(&removed).is_empty() {
+                    warning += "A removed heartbeat loses its URL for good. ";
+                }
                 Some(format!("{warning}Remove {}?", list(&removed.names())))
             }
             "revoke" => Some(format!("Remove {}, and revoke its key?", list(words))),

@@ -5,9 +5,9 @@
 
 use std::net::Ipv4Addr;
 
-use super::commands::{find_program, split_words};
+use super::commands::{find_program, refuse_synonym, split_words};
 use super::mail::NewMailReceiver;
-use super::screen::{all_entries, listed_name};
+use super::screen::{all_entries, listed_name, settings_pages};
 use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::closest_match;
@@ -91,6 +91,12 @@ impl View<'_> {
         if find_program(first).is_some() {
             return Ok(Request::Command(self.resolve_entries(split_words(line)?)?));
         }
+        // A new target may have such a name too, but then an address follows.
+        let has_address =
+            words.iter().skip(1).any(|word| !self.is_entry(word) && word.contains(['.', ':']));
+        if entry.is_err() && !has_address {
+            refuse_synonym(first)?;
+        }
 
         if let Some(selected) = self.selected.filter(|_| entry.is_err()) {
             if self.is_mistyped_setting(selected, line) {
@@ -161,7 +167,7 @@ impl View<'_> {
         if first.contains('=') {
             return Ok(Request::Set(entry.clone(), Setting::parse_all(&split_words(text)?)?));
         }
-        let mut rows = (1..).zip(self.rows(entry)?);
+        let mut rows = (1..).zip(settings_pages(entry.section, &self.rows(entry)?).concat());
         let row =
             rows.find(|(number, row): &(usize, _)| row.key == first || number.to_string() == first);
         let value = after_first_word(text);

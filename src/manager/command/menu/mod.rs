@@ -93,6 +93,7 @@ impl Menu<'_> {
                 if is_command || matches!(text, "1" | "2" | "3" | "4") {
                     return Ok(words);
                 }
+                words.first().map_or(Ok(()), |word| commands::refuse_synonym(word))?;
                 Err(Error::new("expected a number from 1 to 4, or a command"))
             })?;
             let Some(mut words) = words else { return Ok(None) };

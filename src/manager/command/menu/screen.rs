@@ -84,36 +84,36 @@ fn list_row(fleet: &Fleet, number: usize, entry: &Selector, index: usize) -> [St
         .map(|cell| shorten(cell, LIST_CELL_COLUMNS))
 }
 
-/// Splits the positions of `rows` into pages. The keys that are set or common come first.
-pub(super) fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<usize>> {
+/// Splits `rows` into pages. The keys that are set or common come first.
+pub(super) fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<SettingRow>> {
     let mut first = Vec::new();
     let mut rest = Vec::new();
     // A common key must not push a key that is set off the first page.
     let mut spare_rows = PAGE_ROWS.saturating_sub(rows.iter().filter(|row| row.is_set).count());
-    for (index, row) in rows.iter().enumerate() {
+    for row in rows.iter().cloned() {
         let is_common = rows.len() <= PAGE_ROWS || common_keys(section).contains(&row.key.as_str());
         if row.is_set {
-            first.push(index);
+            first.push(row);
         } else if is_common && spare_rows > 0 {
             spare_rows -= 1;
-            first.push(index);
+            first.push(row);
         } else {
-            rest.push(index);
+            rest.push(row);
         }
     }
-    first.chunks(PAGE_ROWS).chain(rest.chunks(PAGE_ROWS)).map(<[usize]>::to_vec).collect()
+    first.chunks(PAGE_ROWS).chain(rest.chunks(PAGE_ROWS)).map(<[SettingRow]>::to_vec).collect()
 }
 
-/// Renders one page of an entry's settings. A row has the same number on whichever page it is.
+/// Renders one page of an entry's settings. The rows are numbered through all pages.
 pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) -> String {
     let pages = settings_pages(entry.section, rows);
     let page = page % pages.len();
     let mut cells = Vec::new();
-    for &index in &pages[page] {
-        let row = &rows[index];
+    let earlier: usize = pages[..page].iter().map(Vec::len).sum();
+    for (number, row) in (earlier + 1..).zip(&pages[page]) {
         let key = shorten(&row.key, KEY_COLUMNS_MAX);
         let value = shorten(&row.value, VALUE_COLUMNS_MAX);
-        cells.push([(index + 1).to_string(), key, value, summary(&row.description)]);
+        cells.push([number.to_string(), key, value, summary(&row.description)]);
     }
 
     let titles = ["#", "SETTING", "VALUE", "MEANING"];

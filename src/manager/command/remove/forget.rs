@@ -11,6 +11,7 @@ use crate::base::text::format_list;
 use crate::manager::command::args;
 use crate::manager::command::control_client::{FORGET, HAS_DATA, LOAD, send_request_or_fail};
 use crate::manager::command::editor::FleetEditor;
+use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::replay;
@@ -58,6 +59,8 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
 
     let has_data: Vec<&str> = has_data.lines().collect();
     let edited = editor.edit(|fleet| remove(fleet, selectors, &has_data))?;
+    // The copy from an earlier removal may name what is now forgotten.
+    fleet_file::discard_previous(&data)?;
     let removal = &edited.output;
     let outcome =
         send_request_or_fail(&data, &removal.request(selectors, &has_data)).map_err(|error| {

@@ -2,21 +2,26 @@
 
 pub(super) mod forget;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use crate::base::error::Result;
+use crate::base::error::{Error, Result};
 use crate::base::json::Object;
 use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{FleetEditor, JSON};
+use crate::manager::fleet_file::{self, absolute_path};
+use crate::model::Name;
 use crate::model::config::edit::Removed;
 use crate::model::config::{Fleet, TARGETS_MAX};
 use crate::model::maintenance::GROUP;
 use crate::sys::cli::{Args, EarlyExit, Program};
+use crate::sys::files::Owner;
 
 /// Maximum number of names that a message lists.
 pub(super) const LISTED_NAMES_MAX: usize = 8;
+/// Maximum number of names in the confirmation of a removal, which is meant to have them all.
+const REMOVED_NAMES_MAX: usize = 200;
 
 pub const REMOVE: Program = Program {
     name: "tcpmon-manager remove",
@@ -35,7 +40,7 @@ pub const REMOVE: Program = Program {
            group:NAME for a group's targets. It can also be alert:NAME, export:NAME, agent:NAME or \
            window:NUMBER.\n\
            A target can't be removed while another one depends on it. Without --with-data, the \
-           history is kept.\n\
+           history is kept, and so is the previous fleet file, until the next edit.\n\
            --with-data needs the running manager, and also accepts what was removed earlier. For a \
            group, it deletes only the time that targets spent in that group.",
     free_max: TARGETS_MAX,
@@ -55,10 +60,20 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         return forget::remove_with_data(args, editor);
     }
     let edited = editor.edit(|fleet| remove_entries(fleet, args.positionals()))?;
+    let copy = edited.previous.as_ref().map(|previous| keep_previous(editor, previous));
     if args.flag("--json") {
-        return Ok(editor.document(edited.is_changed, |o| write_removed(o, &edited.output)));
+        let copy = copy.and_then(Result::ok).map(|copy| copy.display().to_string());
+        return Ok(editor.document(edited.is_changed, |o| {
+            write_removed(o, &edited.output);
+            o.or_null("previous", copy);
+        }));
     }
     let mut text = describe_removal(&editor.path, &edited.output);
+    match copy {
+        Some(Ok(copy)) => text += &describe_way_back(&copy, &editor.path, &edited.output),
+        Some(Err(error)) => text += &format!("no copy of the previous file was kept: {error}\n"),
+        None => {}
+    }
     if edited.output.names().is_empty()
         && args.positionals().iter().any(|word| word.starts_with(GROUP))
     {
@@ -75,19 +90,69 @@ pub(super) fn remove_entries(fleet: &mut Fleet, words: &[String]) -> Result<Remo
     Ok(removed)
 }
 
-fn write_removed(o: &mut Object<'_>, removed: &Removed) {
-    o.field("removed", &removed.names());
+/// Saves the fleet file's `previous` content in the data directory, and returns the copy's path.
+fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result<PathBuf> {
+    // Root must not hand a file's secrets to a user whose manager doesn't read that file.
+    let is_usable = |data: &&PathBuf| editor.ask.is_some() || Owner::controlling(data).is_none();
+    let Some(data) = editor.data.as_ref().filter(is_usable) else {
+        return Err(Error::new("the data directory belongs to another user"));
+    };
+    fleet_file::KEEP_PREVIOUS.run(data, previous)?;
+    Ok(absolute_path(&fleet_file::previous_path(data)))
 }
 
-/// Returns the line that confirms a removal from the fleet file at `path`.
+/// Returns the lines that say how to undo a removal, and what that can't restore.
+fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
+    let mut lost = Vec::new();
+    if !removed.targets.is_empty() {
+        lost.push("the results that are missed in the meantime");
+    }
+    if !revoked_urls(removed).is_empty() {
+        lost.push("the revoked URLs (each heartbeat gets a new one)");
+    }
+    if !removed.locked_out.is_empty() {
+        lost.push("the revoked keys (invite each agent again)");
+    }
+    let [copy, path] = [copy, path].map(shell_word);
+    let mut text = format!("to undo this before the next edit, run: cp {copy} {path}\n");
+    if !lost.is_empty() {
+        text += &format!("that can't restore {}\n", lost.join(" or "));
+    }
+    text
+}
+
+/// Quotes `path` for a shell, if it needs that.
+fn shell_word(path: &Path) -> String {
+    let text = absolute_path(path).display().to_string();
+    let is_plain = text.chars().all(|char| char.is_alphanumeric() || "/._-".contains(char));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}
+
+/// Returns the removed heartbeats, whose URLs no longer work.
+pub(super) fn revoked_urls(removed: &Removed) -> Vec<Name> {
+    let heartbeats = removed.targets.iter().filter(|target| target.kind.has_check_in_url());
+    heartbeats.map(|target| target.name.clone()).collect()
+}
+
+fn write_removed(o: &mut Object<'_>, removed: &Removed) {
+    let revoked = [revoked_urls(removed), removed.locked_out.clone()].concat();
+    o.field("removed", &removed.names()).field("revoked", &revoked);
+}
+
+/// Returns the lines that confirm a removal from the fleet file at `path`.
 fn describe_removal(path: &Path, removed: &Removed) -> String {
     if removed.names().is_empty() {
         return format!("{}: there are no targets to remove\n", path.display());
     }
-    let names = format_list(&removed.names(), LISTED_NAMES_MAX);
+    let names = format_list(&removed.names(), REMOVED_NAMES_MAX);
     let mut text = format!("{}: {names} removed", path.display());
     if removed.others.is_empty() {
         text += &format!(" ({})", pluralize(removed.targets.len(), "target"));
+    }
+    for (what, names) in [("URL", &revoked_urls(removed)), ("key", &removed.locked_out)] {
+        if !names.is_empty() {
+            text += &format!("\nrevoked the {what} of {}", format_list(names, REMOVED_NAMES_MAX));
+        }
     }
     text + "\n"
 }

@@ -4,7 +4,7 @@
 //! Groups often represent separate sites or customers. Selecting a group must therefore yield only
 //! its own targets and agents, never those of another group.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::slice;
 
 use super::settings::{TITLE_LEN_MAX, check_single_line};
@@ -12,6 +12,7 @@ use super::zones::ZONE_EXPECTED;
 use super::{CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 
 use crate::base::json::Field;
+use crate::base::text::closest_match;
 use crate::base::time_zone::Zone;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
@@ -214,6 +215,21 @@ impl FleetTarget {
 }
 
 impl Fleet {
+    /// Returns a warning if the fleet has no `group`, but one whose name is close to it.
+    pub(crate) fn new_group_warning(&self, group: &Name) -> Option<String> {
+        let used = self.targets.iter().filter_map(|target| target.group.as_ref());
+        let names = self.groups.iter().map(|group| &group.name).chain(used);
+        let names: BTreeSet<&str> = names.map(Name::as_str).collect();
+        if names.contains(group.as_str()) {
+            return None;
+        }
+        // Numbered groups, such as `shop1` and `shop2`, resemble each other on purpose.
+        let letters = |name: &str| name.replace(|char: char| char.is_ascii_digit(), "");
+        let others = names.into_iter().filter(|name| letters(name) != letters(group.as_str()));
+        let similar = closest_match(group.as_str(), others)?;
+        Some(format!("warning: the group {group} is new; did you mean {similar}?"))
+    }
+
     /// Returns the targets that match `patterns`, along with the relevant agents.
     ///
     /// An agent is selected if any of the following holds:

@@ -50,11 +50,14 @@ pub(crate) use catalogue::{
     Occurrences, Probing, RevisionKind, TargetId, former_name,
 };
 pub use groups::{FleetGroup, Selection};
-pub(crate) use import::{NO_PORT, parse_list};
+pub(crate) use import::{NO_PORT, USES_UDP, parse_list};
 pub use import::{Service, SkipReason, parse_service_list};
+pub(crate) use settings::to_title;
 pub use settings::{Defaults, PageSettings, Settings};
 pub use target_address::default_target_name;
-pub(crate) use target_address::{default_name_for, misspelled_scheme};
+pub(crate) use target_address::{
+    SCHEMES_HINT, default_name_for, has_udp_scheme, scheme_problem, unspoken_scheme,
+};
 pub use targets::FleetTarget;
 pub(crate) use written_secrets::WrittenSecrets;
 

@@ -160,6 +160,12 @@ fn read_page_url(cx: &mut ParseContext<'_, '_>) -> Option<HttpUrl> {
     })
 }
 
+/// Shortens and cleans `text`, so that it is a valid title.
+pub(crate) fn to_title(text: &str) -> String {
+    let visible = text.chars().map(|char| if needs_escaping(char) { ' ' } else { char });
+    visible.take(TITLE_CHARS_MAX).collect::<String>().trim().to_string()
+}
+
 /// Parses or serializes the `title` of a target or a maintenance window.
 pub(super) fn title_key(keys: &mut Keys<'_, '_>, slot: &mut Option<String>) {
     keys.validated_string("title", slot, "text in quotes", |text| {

@@ -55,38 +55,83 @@ const SCHEMES: &[Scheme] = &[
 const CHECK_SCHEMES: [&str; 5] = ["tcp", "tls", "ping", "icmp", "dns"];
 /// Schemes of real protocols that resemble a supported scheme, and must not be reported as
 /// misspellings.
-const SIMILAR_SCHEMES: [&str; 20] = [
-    "tcp4", "tcp6", "tcps", "ssl", "scp", "rsh", "mssql", "pgsql", "lmtp", "ntp", "tftp", "rtsps",
-    "rtmps", "nntps", "xmpps", "ipps", "udp", "rtp", "tds", "stomp",
+const SIMILAR_SCHEMES: [&str; 16] = [
+    "tcp4", "tcp6", "tcps", "ssl", "scp", "rsh", "mssql", "pgsql", "lmtp", "rtsps", "rtmps",
+    "nntps", "xmpps", "ipps", "tds", "stomp",
+];
+/// Schemes of services that normally listen only on UDP.
+const UDP_SCHEMES: [&str; 26] = [
+    "udp",
+    "udp4",
+    "udp6",
+    "snmp",
+    "snmptrap",
+    "ntp",
+    "sntp",
+    "tftp",
+    "syslog",
+    "dhcp",
+    "radius",
+    "coap",
+    "coaps",
+    "dtls",
+    "quic",
+    "rtp",
+    "mdns",
+    "ssdp",
+    "ipmi",
+    "statsd",
+    "netflow",
+    "sflow",
+    "ipsec",
+    "l2tp",
+    "wg",
+    "wireguard",
 ];
 
-/// Returns a "did you mean" message if `text` contains a URL whose scheme looks misspelled. Such a
-/// typo could otherwise go unnoticed, because the parser treats an unknown scheme as a plain TCP
-/// check.
-pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
+/// Tells the user what to write in place of a UDP service.
+pub(crate) const SCHEMES_HINT: &str = "instead of a UDP service, check its host with ping://HOST, \
+    or a TCP port with HOST:PORT; the other schemes are dns, tls, http, https, ssh, smtp, imap, \
+    pop3, ftp, redis, mysql and postgres";
+
+pub(super) fn is_udp_scheme(scheme: &str) -> bool {
+    UDP_SCHEMES.iter().any(|known| known.eq_ignore_ascii_case(scheme))
+}
+
+/// Returns the scheme of the first URL in `text`, in lowercase.
+fn scheme_in(text: &str) -> Option<String> {
     let (before, _) = text.split_once("://")?;
-    let scheme = before.rsplit(|c: char| !c.is_ascii_alphanumeric()).next()?.to_ascii_lowercase();
-    let is_known = scheme_defaults(&scheme).port.is_some()
-        || CHECK_SCHEMES.contains(&scheme.as_str())
-        || SIMILAR_SCHEMES.contains(&scheme.as_str());
-    if is_known {
+    Some(before.rsplit(|c: char| !c.is_ascii_alphanumeric()).next()?.to_ascii_lowercase())
+}
+
+/// Returns whether `text` contains the URL of a UDP service.
+pub(crate) fn has_udp_scheme(text: &str) -> bool {
+    scheme_in(text).is_some_and(|scheme| is_udp_scheme(&scheme))
+}
+
+/// Returns the scheme of the URL in `text` if it names a protocol that no check speaks.
+pub(crate) fn unspoken_scheme(text: &str) -> Option<String> {
+    let scheme = scheme_in(text)?;
+    let is_spoken = scheme_defaults(&scheme).preset.is_some() || CHECK_SCHEMES.contains(&&*scheme);
+    (!is_spoken).then_some(scheme)
+}
+
+/// Returns a message if `text` contains a URL whose scheme looks misspelled, or is that of a UDP
+/// service. That could otherwise go unnoticed, because the parser treats an unknown scheme as a
+/// plain TCP check.
+pub(crate) fn scheme_problem(text: &str) -> Option<String> {
+    let scheme = unspoken_scheme(text)?;
+    if is_udp_scheme(&scheme) {
+        return Some(format!("{scheme}:// needs UDP, which can't be checked; {SCHEMES_HINT}"));
+    }
+    if scheme_defaults(&scheme).port.is_some() || SIMILAR_SCHEMES.contains(&scheme.as_str()) {
         return None;
     }
     let supported = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);
-    // Check for swapped letters separately. A swap counts as two edits, which exceeds the edit
-    // distance allowed for a short word.
-    let is_swapped = |name: &&str| sorted_bytes(name) == sorted_bytes(&scheme);
-    let similar =
-        supported.clone().find(is_swapped).or_else(|| closest_match(&scheme, supported))?;
+    let similar = closest_match(&scheme, supported)?;
     Some(format!(
         "{scheme}:// would only check that the port is open: did you mean {similar}://? If not, write HOST:PORT"
     ))
-}
-
-fn sorted_bytes(text: &str) -> Vec<u8> {
-    let mut bytes = text.as_bytes().to_vec();
-    bytes.sort_unstable();
-    bytes
 }
 
 /// The probe settings that a URL scheme implies.
@@ -318,7 +363,7 @@ mod tests {
         for text in ["log syslog://h:5514/udp", "| snmp | snmp://h:1161 (UDP) |"] {
             let fleet = format!(r#"{{"targets":["{text}"]}}"#);
             let problems = parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap_err();
-            assert!(problems[0].to_string().contains("is UDP"), "{}", problems[0]);
+            assert!(problems[0].to_string().contains("uses UDP"), "{}", problems[0]);
         }
     }
 
@@ -366,7 +411,7 @@ mod tests {
             ("'nas' '10.0.0.7:445'", "nas 10.0.0.7:445"),
             ("Table 1,,", EXPECTED),
             ("nas;https://h/a;;", "nas h:443"),
-            ("nas\t\t445", "it has no host"),
+            ("nas\t\t445", "it has no usable IP address or host name"),
             ("10.0.0.7\t\t445", "10.0.0.7-445 10.0.0.7:445"),
             ("https://a/x,https://b/y", "expected one target, not several"),
             ("https://a/x;h:80", "expected one target, not several"),
@@ -417,13 +462,13 @@ mod tests {
         for (scheme, meant) in
             [("htps", "https"), ("HTTSP", "https"), ("htp", "http"), ("pign", "ping")]
         {
-            let message = misspelled_scheme(&format!("a={scheme}://h:1")).unwrap();
+            let message = scheme_problem(&format!("a={scheme}://h:1")).unwrap();
             assert!(message.contains(&format!("did you mean {meant}://")), "{message}");
         }
         for scheme in
             ["https", "imaps", "tcp", "smb", "rtsp", "vnc", "mssql", "telnet", "nfs", "wss"]
         {
-            assert_eq!(misspelled_scheme(&format!("a {scheme}://h:1")), None, "{scheme}");
+            assert_eq!(scheme_problem(&format!("a {scheme}://h:1")), None, "{scheme}");
         }
     }
 

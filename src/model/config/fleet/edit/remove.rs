@@ -5,13 +5,15 @@ use std::collections::HashSet;
 
 use super::{Section, Selector, fail_on_problems};
 use crate::model::Name;
-use crate::model::config::{Fleet, FleetTarget};
+use crate::model::config::{Contact, Fleet, FleetTarget};
 
 /// The entries that were removed from a fleet.
 #[derive(Default)]
 pub(crate) struct Removed {
     pub targets: Vec<FleetTarget>,
     pub others: Vec<Selector>,
+    /// The removed agents that had joined with an invitation, and now need a new one.
+    pub locked_out: Vec<Name>,
 }
 
 impl Removed {
@@ -45,7 +47,12 @@ impl Fleet {
         }
 
         let (indices, mut problems) = self.find_targets(&target_words);
-        let mut removed = Removed { targets: Vec::new(), others };
+        let mut removed = Removed { others, ..Removed::default() };
+        for agent in self.agents.iter().filter(|agent| agent.contact == Contact::DialsIn) {
+            if removed.others.contains(&Selector::new(Section::Agent, agent.name.as_str())) {
+                removed.locked_out.push(agent.name.clone());
+            }
+        }
         for (index, target) in std::mem::take(&mut self.targets).into_iter().enumerate() {
             let list =
                 if indices.contains(&index) { &mut removed.targets } else { &mut self.targets };

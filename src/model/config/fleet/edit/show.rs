@@ -22,7 +22,7 @@ const LISTS: [(&str, Section); 6] = [
 ];
 
 /// One key of an entry.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct SettingRow {
     pub key: String,
     /// The value in effect, or `-` if there is none.

@@ -8,7 +8,7 @@ use super::{Setting, has_key};
 use crate::base::json::quote;
 use crate::base::units::Host;
 use crate::model::config::fleet::target_address::{
-    misspelled_scheme, parse_address, protect_passwords,
+    parse_address, protect_passwords, scheme_problem,
 };
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
 use crate::model::config::{Fleet, FleetTarget};
@@ -23,11 +23,8 @@ const PRESET: &str = "preset";
 /// Parses an address or a URL that a user typed. Unlike the fleet file's parser, it refuses
 /// addresses that are valid but unlikely to check what the user means.
 pub(crate) fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
-    if let Some(message) = misspelled_scheme(text) {
+    if let Some(message) = scheme_problem(text) {
         return Err(message);
-    }
-    if text.split_once("://").is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("udp")) {
-        return Err("UDP can't be checked; to ping the host, write ping://HOST".to_string());
     }
     let (address, exchange) = parse_address(&protect_passwords(text))?;
     if matches!(address.endpoint.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {

@@ -6,17 +6,10 @@
 //! entry is refused.
 
 use super::super::target_address::protect_passwords;
-use super::columns::{Columns, GROUP_TITLES, TYPE_TITLES};
+use super::columns::Columns;
+use super::heading::Role;
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
-use super::{
-    HOST_TITLES, NAME_TITLES, PORT_TITLES, STATUS_TITLES, Service, SkipReason, TitledCell,
-    find_address, parse_row, services_in_row,
-};
-
-/// The keys that plainly hold the host. If an object has one, then keys that only contain such a
-/// word, like `proxy_host`, are not considered.
-const HOST_KEYS: [&str; 9] =
-    ["url", "uri", "address", "addr", "host", "hostname", "ip", "fqdn", "endpoint"];
+use super::{Cell, NO_HOST, Service, SkipReason, find_address, parse_row, services_in_row};
 
 const EXPECTED: &str = "expected a list of objects that each have a name and a host or URL, or Prometheus's \"targets\"";
 
@@ -140,32 +133,23 @@ impl Walk<'_> {
             let label = format!("entry {number}");
             let services = match item {
                 Node::Text(text) if text.contains(' ') => {
-                    parse_row(&protect_passwords(text), "", self.columns)
+                    parse_row(&protect_passwords(text), self.columns)
                 }
                 Node::Text(text) if !text.is_empty() => {
                     let text = protect_passwords(text);
-                    services_in_row(vec![TitledCell::new("host", &text)], &text, self.columns)
+                    services_in_row(vec![Cell::new(Role::Address, &text)], &text, self.columns)
                 }
                 Node::Map(members) => self.read_object(members, label),
-                _ => vec![Service::skipped(label, SkipReason::Unsupported("has no host"))],
+                _ => vec![Service::skipped(label, SkipReason::Unsupported(NO_HOST))],
             };
             self.services.extend(services);
         }
     }
 
     fn read_object(&mut self, members: &[(String, Node)], label: String) -> Vec<Service> {
-        let has_host_key = members.iter().any(|(key, _)| is_host_key(key));
-        let has_name_key = members.iter().any(|(key, _)| key.eq_ignore_ascii_case("name"));
         let mut values = Vec::new();
         for (key, value) in members {
-            let title = TitledCell::new(key, "");
-            let is_column = is_host_key(key)
-                || key.eq_ignore_ascii_case("name")
-                || (!has_host_key && title.title_matches(HOST_TITLES))
-                || (!has_name_key && title.title_matches(NAME_TITLES))
-                || [PORT_TITLES, GROUP_TITLES, TYPE_TITLES, STATUS_TITLES]
-                    .iter()
-                    .any(|titles| title.title_matches(titles));
+            let is_column = Role::of(key) <= Role::Status;
             match value {
                 // A form's placeholder, such as `https://`, is no value.
                 Node::Text(text) if text.is_empty() || text.ends_with("://") => {}
@@ -174,25 +158,25 @@ impl Walk<'_> {
             }
         }
 
-        let cells: Vec<_> =
-            values.iter().map(|(key, text)| TitledCell::in_column(key, text)).collect();
+        let cells: Vec<_> = values.iter().map(|(key, text)| Cell::in_column(key, text)).collect();
         // Describe the entry without its other values, which may be secrets.
-        let mut described = cells.iter().filter(|cell| cell.title_matches(HOST_TITLES));
+        let mut described = cells.iter().filter(|cell| cell.role.is_address());
         let text = described.next().map_or(label, |cell| cell.text.to_string());
-        let is_dns = |cell: &TitledCell| cell.title == " type " && cell.text == "dns";
+        let is_dns = |cell: &Cell| cell.role == Role::Type && cell.text == "dns";
         if cells.iter().any(is_dns) {
             let reason = "is a DNS query, which is written as dns://SERVER/NAME";
             return vec![Service::skipped(text, SkipReason::Unsupported(reason))];
         }
         if cells.is_empty() {
-            return vec![Service::skipped(text, SkipReason::Unsupported("has no host"))];
+            return vec![Service::skipped(text, SkipReason::Unsupported(NO_HOST))];
         }
         services_in_row(cells, &text, self.columns)
     }
 }
 
+/// Returns whether `key` plainly announces a host, and can't be a target's name, as `server` can.
 fn is_host_key(key: &str) -> bool {
-    HOST_KEYS.iter().any(|known| known.eq_ignore_ascii_case(key))
+    matches!(Role::of(key), Role::Ip | Role::Address | Role::HostName | Role::Url) || key == "host"
 }
 
 fn member<'n>(node: &'n Node, name: &str) -> Option<&'n Node> {
@@ -200,21 +184,19 @@ fn member<'n>(node: &'n Node, name: &str) -> Option<&'n Node> {
     members.iter().find(|(key, _)| key == name).map(|(_, value)| value)
 }
 
-/// Returns whether `node` is an object with a scalar whose key matches one of `titles`.
-fn has_scalar(node: &Node, titles: &str) -> bool {
+/// Returns whether `node` is an object with a scalar whose key has a role that `is_wanted`.
+fn has_scalar(node: &Node, is_wanted: fn(Role) -> bool) -> bool {
     let Node::Map(members) = node else { return false };
-    members.iter().any(|(key, value)| {
-        matches!(value, Node::Text(_)) && TitledCell::new(key, "").title_matches(titles)
-    })
+    members.iter().any(|(key, value)| matches!(value, Node::Text(_)) && is_wanted(Role::of(key)))
 }
 
 fn is_named_host(node: &Node) -> bool {
-    has_scalar(node, NAME_TITLES) && has_scalar(node, HOST_TITLES)
+    has_scalar(node, |role| role == Role::Name) && has_scalar(node, Role::is_address)
 }
 
 fn is_address_or_host(node: &Node) -> bool {
     matches!(node, Node::Text(text) if find_address(text).is_some())
-        || has_scalar(node, HOST_TITLES)
+        || has_scalar(node, Role::is_address)
 }
 
 /// Returns whether `is_match` holds for `node` or anything within it.

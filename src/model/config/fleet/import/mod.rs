@@ -1,22 +1,27 @@
 //! Heuristic import of target lists in whatever format users already have.
 //!
 //! Supported inputs are free-form lines, spreadsheet exports, Markdown and ASCII tables, JSON or
-//! YAML objects, and Prometheus target lists. Each is reduced to rows of [`TitledCell`]s. A cell's
-//! role (host, port or name) is inferred from keywords in its column title or, if there is no
-//! header, from its content, so columns can be in any order. A row yields one [`Service`] for each
-//! combination of host and port. Rows that can't be monitored are returned as well, with the
-//! reason, and [`columns`] tracks the rest of the input, so that nothing is skipped silently.
+//! YAML objects, and Prometheus target lists. Each is reduced to rows of [`Cell`]s. A cell's role
+//! (host, port or name) follows from its [`heading`], and only if the table has no such heading from
+//! its content, so columns can be in any order. A row yields one [`Service`] for each combination of
+//! host and port. Rows that can't be monitored are returned as well, with the reason, and
+//! [`columns`] tracks the rest of the input, so that nothing is skipped silently.
 
 mod columns;
 mod document;
+mod heading;
+mod table;
 mod yaml;
 
 use std::net::IpAddr;
 use std::str::FromStr;
 
-use self::columns::{Columns, RowGroup, TYPE_TITLES};
+use self::columns::Columns;
+use self::heading::Role;
+use self::table::Table;
 use super::target_address::{
-    EXPECTED, PresetScheme, default_name_for, parse_address, parse_host_and_port, protect_passwords,
+    EXPECTED, PresetScheme, default_name_for, is_udp_scheme, parse_address, parse_host_and_port,
+    protect_passwords,
 };
 use super::{Fleet, FleetTarget};
 use crate::base::text::QUOTES;
@@ -25,26 +30,11 @@ use crate::model::config::script::Exchange;
 use crate::model::cron::Cron;
 use crate::model::{CheckKind, Name, TargetAddress};
 
-// Keywords that identify a host column. Each `*_TITLES` constant is a comma-separated list of
-// substrings to look for in a column name. A space in a substring matches a word boundary.
-const HOST_TITLES: &str =
-    " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
-const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
-const NAME_TITLES: &str = " name , nom , nombre , nome ";
-/// Comma-separated keywords for common column headings other than host, port and name. They are
-/// used only to detect a header row.
-const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
-/// Names of columns that describe the client side of a connection.
-const SOURCE_TITLES: &str = "source, src ,quelle,client";
-/// Names of columns that hold the internal side of a port mapping.
-const INTERNAL_TITLES: &str = " intern, container";
-/// Names of columns that hold a row's status or firewall action.
-const STATUS_TITLES: &str = " status , state , action , aktion ";
-
 /// Status values that mark a port as blocked in a table of firewall rules.
 const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
 /// Words that appear in host columns but are not host names.
-const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
+const HOST_PLACEHOLDERS: [&str; 10] =
+    ["all", "any", "none", "tbd", "dhcp", "dynamic", "unknown", "total", "sum", "summe"];
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -54,6 +44,9 @@ const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 /// The reason given for skipping an imported line that names a host, but has no port and doesn't
 /// mention ping.
 pub(crate) const NO_PORT: &str = "has no port";
+const NO_HOST: &str = "has no usable IP address or host name";
+const SHARES_CELL: &str = "follows another address in its cell without a comma";
+pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
 /// A potential target that was found in an imported list.
 #[derive(Debug)]
@@ -87,7 +80,7 @@ pub(crate) struct ImportedList {
 #[derive(Debug, Clone)]
 pub enum SkipReason {
     /// The input row is valid, but describes a service that can't be monitored. The text gives the
-    /// reason as a verb phrase, such as "is UDP".
+    /// reason as a verb phrase, such as "has no port".
     Unsupported(&'static str),
     /// The row could not be parsed. The text describes what was expected.
     Unparsable(String),
@@ -109,29 +102,22 @@ struct ListedPort<'a> {
     protocol: Option<Protocol>,
 }
 
-/// A table cell together with the name of its column.
-struct TitledCell<'a> {
-    /// The column name in lowercase, with every word surrounded by spaces.
-    title: String,
-    /// The column name as written, or empty if the role was inferred from the content.
+/// A table cell together with the meaning of its column.
+#[derive(Clone, Copy)]
+struct Cell<'a> {
+    role: Role,
+    /// The column's heading, or empty if the role was inferred from the content.
     heading: &'a str,
     text: &'a str,
 }
 
-impl<'a> TitledCell<'a> {
-    fn new(title: &str, text: &'a str) -> TitledCell<'a> {
-        let title = title.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ");
-        TitledCell { title: format!(" {title} "), heading: "", text: trim_markup(text) }
+impl<'a> Cell<'a> {
+    fn new(role: Role, text: &'a str) -> Cell<'a> {
+        Cell { role, heading: "", text: trim_markup(text) }
     }
 
-    /// Creates a cell whose column has a heading in the list.
-    fn in_column(heading: &'a str, text: &'a str) -> TitledCell<'a> {
-        TitledCell { heading: trim_markup(heading), ..TitledCell::new(heading, text) }
-    }
-
-    /// Returns whether the column name contains any of the comma-separated `keywords`.
-    fn title_matches(&self, keywords: &str) -> bool {
-        keywords.split(',').any(|keyword| self.title.contains(keyword))
+    fn in_column(heading: &'a str, text: &'a str) -> Cell<'a> {
+        Cell { heading: trim_markup(heading), ..Cell::new(Role::of(heading), text) }
     }
 }
 
@@ -141,7 +127,7 @@ impl FromStr for FleetTarget {
     /// Parses a line that describes exactly one target. If the line includes a name, that name must
     /// be valid. Otherwise the name is derived from the address.
     fn from_str(text: &str) -> Result<FleetTarget, String> {
-        let services = parse_row(&protect_passwords(text), "", &mut Columns::default());
+        let services = parse_row(&protect_passwords(text), &mut Columns::default());
         let Ok([service]) = <[Service; 1]>::try_from(services) else {
             return Err("expected one target, not several".to_string());
         };
@@ -208,77 +194,40 @@ fn without_code_fences(list: &str) -> String {
 
 /// Parses a mix of free-form lines and tables. Each table starts with a header row.
 fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
-    let has_header = lines.iter().any(|line| is_header(line));
+    let has_header = lines.iter().any(|line| Table::start(line, false).is_some());
     let mut services = Vec::new();
-    // The header of the current table, or empty outside a table.
-    let mut header = "";
-    let mut previous_row = String::new();
-    let mut follows_gap = false;
+    let mut table = None;
+    let mut is_in_table = false;
     for &line in lines {
         if is_divider(line) {
-            follows_gap |= !line.contains(['-', '=']);
+            is_in_table &= line.contains(['-', '=']);
             continue;
         }
-        // Within a table, a row such as `Print server;print-host` must not pass for a header.
-        let is_in_table = !header.is_empty() && !std::mem::take(&mut follows_gap);
-        if is_header(line) && (!is_in_table || has_name_or_port_title(line)) {
-            follows_gap = false;
-            header = line;
-            previous_row.clear();
+        if let Some(next) = Table::start(line, is_in_table) {
+            table = Some(next);
+            is_in_table = true;
             continue;
         }
-        if !line.contains(detect_separator(header)) {
-            header = "";
-        }
-
-        let row = inherit_host(line, &previous_row, header);
-        let row_services = parse_row(&row, header, columns);
-        previous_row = row;
+        let cells = table.as_mut().and_then(|table| table.read_row(line));
+        is_in_table = cells.is_some();
+        let row = match cells {
+            Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, line, columns),
+            _ => parse_row(line, columns),
+        };
 
         // Ignore an unparsable line if it is probably prose outside a table, or a table header in a
         // language that we don't recognize.
-        let is_unparsable = row_services
-            .iter()
-            .any(|service| matches!(service.endpoint, Err(SkipReason::Unparsable(_))));
+        let is_unparsable =
+            row.iter().any(|service| matches!(service.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
-        let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);
-        if is_prose {
+        if is_unparsable && !is_in_table && (has_header || may_be_header) {
             columns.record_prose(line);
         } else {
-            services.extend(row_services);
+            services.extend(row);
         }
     }
     services
-}
-
-/// Fills in the host of a continuation row from `previous_row`, and returns other rows unchanged.
-///
-/// A continuation row has no host of its own, and its first cell is empty or starts with a bullet.
-/// Exporting a spreadsheet with merged cells produces such empty cells.
-fn inherit_host(line: &str, previous_row: &str, header: &str) -> String {
-    let separator = detect_separator(header);
-    let titles = split_cells(header, separator, usize::MAX);
-    let mut cells = split_cells(line, separator, usize::MAX);
-
-    let first_cell = titles.iter().zip(&cells).find(|(title, _)| !trim_markup(title).is_empty());
-    let is_continuation = first_cell.is_some_and(|(_, text)| {
-        let text = trim_markup(text);
-        text.is_empty() || text.starts_with(['-', '↳', '└'])
-    });
-    if !is_continuation
-        || cells.iter().any(|text| find_address(text).is_some() || is_host_placeholder(text))
-    {
-        return line.to_string();
-    }
-
-    let previous_cells = split_cells(previous_row, separator, usize::MAX);
-    for ((cell, previous), title) in cells.iter_mut().zip(previous_cells).zip(titles) {
-        if trim_markup(cell).is_empty() && TitledCell::new(title, "").title_matches(HOST_TITLES) {
-            *cell = previous;
-        }
-    }
-    cells.join(&separator.to_string())
 }
 
 fn is_host_placeholder(text: &str) -> bool {
@@ -310,37 +259,6 @@ fn strip_comment(line: &str) -> &str {
         }
     }
     line
-}
-
-/// Returns whether `line` is a header row: it has no addresses or ports, and at least two known
-/// column names.
-fn is_header(line: &str) -> bool {
-    let separator = detect_separator(line);
-    let cells = split_cells(line, separator, usize::MAX);
-    let is_value = |cell: &str| {
-        // A heading such as `host.name` has one dot at most.
-        let is_domain = cell.matches('.').count() > 1 && is_host_name(cell);
-        is_domain || find_address(cell).is_some() || is_port_list(cell)
-    };
-    if cells.iter().any(|cell| is_value(trim_markup(cell))) {
-        return false;
-    }
-
-    let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
-    let recognized =
-        cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
-    // A line whose words are separated by single spaces could be a sentence, so accept it as a
-    // header only if every word is a known column name.
-    let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
-    is_tabular && recognized > 1
-}
-
-fn has_name_or_port_title(line: &str) -> bool {
-    split_cells(line, detect_separator(line), usize::MAX).iter().any(|text| {
-        let cell = TitledCell::new(text, "");
-        cell.title_matches(NAME_TITLES)
-            || cell.title_matches(" port , ports , hostname , url , ip ")
-    })
 }
 
 /// Returns whether `line` carries no data: it is blank, a row of empty cells, a horizontal rule, or
@@ -396,8 +314,8 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
     cells.collect()
 }
 
-/// Parses one line, using the column names in `header` unless that is empty.
-fn parse_row(line: &str, header: &str, columns: &mut Columns) -> Vec<Service> {
+/// Parses a line that has no headings.
+fn parse_row(line: &str, columns: &mut Columns) -> Vec<Service> {
     if let Some(service) = parse_cron_row(line) {
         return vec![Service { group: columns.given_group.clone(), ..service }];
     }
@@ -405,24 +323,12 @@ fn parse_row(line: &str, header: &str, columns: &mut Columns) -> Vec<Service> {
     // If the line is just several addresses separated by spaces, parse each one on its own.
     let words: Vec<&str> = line.split_whitespace().collect();
     if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
-        return words.into_iter().flat_map(|word| parse_row(word, "", columns)).collect();
+        return words.into_iter().flat_map(|word| parse_row(word, columns)).collect();
     }
 
-    let separator = detect_separator(if header.is_empty() { line } else { header });
-    if header.is_empty() && separator == ' ' {
-        return services_in_row(parse_free_form(line), line, columns);
-    }
-
-    let titles = split_cells(header, separator, usize::MAX);
-    // Split the line into no more cells than the header has columns. Any extra text stays in the
-    // last cell.
-    let limit = if header.is_empty() { usize::MAX } else { titles.len() };
-    let texts = split_cells(line, separator, limit);
-    let cells = if titles.len() < texts.len() {
-        let titles = guess_titles(&texts).into_iter();
-        titles.zip(texts).map(|(title, text)| TitledCell::new(title, text)).collect()
-    } else {
-        titles.iter().zip(texts).map(|(title, text)| TitledCell::in_column(title, text)).collect()
+    let cells = match detect_separator(line) {
+        ' ' => parse_free_form(line),
+        separator => infer_roles(&split_cells(line, separator, usize::MAX)),
     };
     services_in_row(cells, line, columns)
 }
@@ -449,32 +355,28 @@ fn parse_cron_row(line: &str) -> Option<Service> {
     })
 }
 
-/// Infers column names from the content of a row. Returns an empty list if it finds no host.
+/// Infers the roles of a row's cells from their content. Returns no cells if it finds no host.
 ///
 /// The host is the first cell that contains an address. If there is none, it is the cell just
 /// before the first list of ports.
-fn guess_titles(texts: &[&str]) -> Vec<&'static str> {
+fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
+    let find_ports = |start| (start..texts.len()).find(|at| is_port_list(trim_markup(texts[*at])));
     let address_index = texts.iter().position(|text| find_address(text).is_some());
-    let Some(host_index) = address_index.or_else(|| Some(find_port_index(texts, 1)? - 1)) else {
+    let Some(host_index) = address_index.or_else(|| Some(find_ports(1)? - 1)) else {
         return Vec::new();
     };
 
-    let mut titles = vec![""; texts.len()];
-    titles[host_index] = "host";
-    if let Some(port_index) = find_port_index(texts, host_index + 1) {
-        titles[port_index] = "port";
+    let mut cells: Vec<Cell> = texts.iter().map(|text| Cell::new(Role::Unknown, text)).collect();
+    cells[host_index].role = Role::Address;
+    if let Some(port_index) = find_ports(host_index + 1) {
+        cells[port_index].role = Role::Port;
     }
-    titles
-}
-
-/// Returns the index of the first cell at or after `start` that contains only ports.
-fn find_port_index(texts: &[&str], start: usize) -> Option<usize> {
-    (start..texts.len()).find(|index| is_port_list(trim_markup(texts[*index])))
+    cells
 }
 
 /// Splits a line without cell separators into name, host and port cells. Returns no cells unless
 /// the line looks like `NAME HOST:PORT`, `HOST PORTS`, `NAME=HOST PORTS` or `NAME: URL`.
-fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
+fn parse_free_form(line: &str) -> Vec<Cell<'_>> {
     let (name, rest) = split_name(strip_bullet(line.trim()));
     let has_several_hosts = rest.split(", ").skip(1).any(|part| find_address(part).is_some());
     let (host, ports) = if has_several_hosts { (rest, "") } else { split_first_word(rest) };
@@ -484,9 +386,9 @@ fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
     let has_no_other_text = ports.is_empty() || find_protocol(ports).is_some();
     if is_port_list(ports) || (has_no_other_text && find_address(host).is_some()) {
         vec![
-            TitledCell::new("name", name),
-            TitledCell::new("host", host),
-            TitledCell::new("port", ports),
+            Cell::new(Role::Name, name),
+            Cell::new(Role::Address, host),
+            Cell::new(Role::Port, ports),
         ]
     } else {
         Vec::new()
@@ -600,85 +502,88 @@ fn find_protocol(text: &str) -> Option<Protocol> {
 
 /// Returns one `Service` (a potential target) for each combination of host and port in a row of the
 /// imported list. `cells` is empty if `line` could not be split into cells.
-fn services_in_row(mut cells: Vec<TitledCell>, line: &str, columns: &mut Columns) -> Vec<Service> {
+fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> Vec<Service> {
     let group = columns.take_group(&mut cells);
-    let group_name = group.as_ref().and_then(RowGroup::name);
-    let (port_cells, other_cells): (Vec<&TitledCell>, Vec<&TitledCell>) =
-        cells.iter().partition(|cell| {
-            cell.title_matches(PORT_TITLES)
-                && has_digit(cell.text)
-                && find_address(cell.text).is_none()
-        });
+    let (port_cells, other_cells): (Vec<&Cell>, Vec<&Cell>) = cells.iter().partition(|cell| {
+        cell.role == Role::Port && has_digit(cell.text) && find_address(cell.text).is_none()
+    });
     let protocol = row_protocol(&other_cells);
     let needs_bare_host = !port_cells.is_empty() || matches!(protocol, Some(Protocol::Icmp));
     let host_cell = choose_host_cell(&other_cells, needs_bare_host);
     let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
     let is_blocked = other_cells.iter().any(|cell| {
-        cell.title_matches(STATUS_TITLES)
-            && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
+        cell.role == Role::Status && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
     });
 
+    if group.is_none() && host_cell.is_some() && cells.iter().any(|cell| cell.role == Role::Group) {
+        columns.ungrouped.extend(names.first().cloned());
+    }
+
     let port_cell = choose_port_cell(&port_cells, host_cell);
-    let ports = match port_cell {
+    let mut ports = match port_cell {
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
     };
+    // The other numbers in a cell such as `Gi1/0/12` are no ports either.
+    if let Some(invalid) = ports.iter().find(|port| port.number.starts_with(char::is_alphabetic)) {
+        ports = vec![*invalid];
+    }
     let has_url = host_cell.is_some_and(|cell| cell.text.contains("://"));
     let scheme = if has_url { None } else { columns.find_type(&other_cells) };
 
     for cell in cells.iter().filter(|cell| !cell.text.is_empty()) {
-        let is_chosen =
-            host_cell.into_iter().chain(port_cell).any(|chosen| std::ptr::eq(chosen, cell));
-        let is_used = is_chosen
+        let is_used = host_cell.into_iter().chain(port_cell).any(|it| std::ptr::eq(it, cell))
             || names.first().is_some_and(|name| *name == label_of(cell))
-            || (cell.title_matches(TYPE_TITLES) && find_protocol(cell.text).is_some())
-            || (cell.title_matches(STATUS_TITLES) && is_blocked);
+            || (cell.role == Role::Type && find_protocol(cell.text).is_some())
+            || (cell.role == Role::Status && is_blocked);
         columns.record(cell.heading, is_used);
     }
 
     let mut services = Vec::new();
-    for host in hosts_in_cell(host_cell) {
+    let hosts = hosts_in_cell(host_cell);
+    let words = host_cell
+        .iter()
+        .filter(|cell| !cell.heading.is_empty())
+        .flat_map(|cell| cell.text.split_whitespace());
+    for extra in words.filter_map(find_address).filter(|address| !hosts.contains(&Some(address))) {
+        services.push(Service::skipped(extra.to_string(), SkipReason::Unsupported(SHARES_CELL)));
+    }
+    for host in hosts {
         for port in &ports {
-            let parsed = match host {
-                None if cells.is_empty() => Err(SkipReason::Unparsable(parse_error(line))),
-                None => Err(SkipReason::Unsupported("has no host")),
-                Some(_) if is_blocked => Err(SkipReason::Unsupported("is blocked")),
-                // A type describes one port, so of several it applies only to its usual one.
-                Some(host) => match scheme
-                    .filter(|scheme| ports.len() == 1 || scheme.is_usual_port(port.number))
-                {
-                    Some(scheme) => to_typed_endpoint(host, *port, scheme)
-                        .map(|endpoint| columns.keep_plain_check(endpoint, group_name.as_ref())),
-                    None => to_endpoint(host, *port),
-                },
+            // A type describes one port, so of several it applies only to its usual one.
+            let scheme = scheme.filter(|it| ports.len() == 1 || it.is_usual_port(port.number));
+            let endpoint = match (host, scheme) {
+                (None, _) if cells.is_empty() => Err(SkipReason::Unparsable(parse_error(line))),
+                (None, _) => Err(SkipReason::Unsupported(NO_HOST)),
+                _ if is_blocked => Err(SkipReason::Unsupported("is listed as blocked")),
+                (Some(host), Some(scheme)) => to_typed_endpoint(host, *port, scheme),
+                (Some(host), None) => to_endpoint(host, *port),
             };
-            let parsed = parsed.and_then(|endpoint| columns.claim(endpoint, group.as_ref()));
-            let text = match (host, &parsed) {
-                (Some(host), Err(SkipReason::Unsupported(_))) => host,
-                _ => line,
-            };
-            services.push(Service {
-                text: text.to_string(),
-                names: names.clone(),
-                is_named: false,
-                group: group_name.clone(),
-                endpoint: parsed,
-            });
+            let is_invalid = matches!(endpoint, Err(SkipReason::Unparsable(_)));
+            let text = host.filter(|_| !is_invalid).unwrap_or(line).to_string();
+            let group = group.clone();
+            services.push(Service { text, names: names.clone(), is_named: false, group, endpoint });
         }
     }
     services
 }
 
-/// Looks for a protocol name in a table row's cells other than the port column. Cells of more than
-/// three words are treated as prose and ignored.
-fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
+/// Looks for a protocol name in a row's type columns or, if the table has none, in any cell of up to
+/// three words. `cells` excludes the port column.
+fn row_protocol(cells: &[&Cell]) -> Option<Protocol> {
+    let has_type = cells.iter().any(|cell| cell.role == Role::Type);
     let mut words = Vec::new();
+    let mut needs_udp = false;
     for cell in cells.iter().filter(|cell| cell.text.split(' ').count() <= 3) {
+        let is_type = matches!(cell.role, Role::Type | Role::Service | Role::Port);
+        needs_udp |= cell.role == Role::Type && is_udp_scheme(cell.text);
         // Skip URLs, because a word in a URL's path could be mistaken for a protocol name.
         let is_web_address = |word: &str| word.contains("http://") || word.contains("https://");
-        words.extend(cell.text.split(' ').filter(|word| !is_web_address(word)));
+        if is_type || !has_type {
+            words.extend(cell.text.split(' ').filter(|word| !is_web_address(word)));
+        }
     }
-    find_protocol(&words.join(" "))
+    find_protocol(&words.join(" ")).or(needs_udp.then_some(Protocol::Udp))
 }
 
 /// Converts a host and a port into a target address and the settings for probing it. A well-known
@@ -693,8 +598,8 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange)
     }
 
     match port.protocol {
-        Some(Protocol::Udp) => return Err(SkipReason::Unsupported("is UDP")),
-        None if UDP_PORTS.contains(&port.number) => return Err(SkipReason::Unsupported("is UDP")),
+        Some(Protocol::Udp) => return Err(SkipReason::Unsupported(USES_UDP)),
+        None if UDP_PORTS.contains(&port.number) => return Err(SkipReason::Unsupported(USES_UDP)),
         Some(Protocol::Icmp) if ICMP_PORTS.contains(&port.number) => {
             if let Ok(address) = TargetAddress::ping(host) {
                 return Ok((address, Exchange::default()));
@@ -704,7 +609,7 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange)
     }
 
     if port.number.contains('-') {
-        Err(SkipReason::Unsupported("has a range of ports"))
+        Err(SkipReason::Unsupported("has a range of ports instead of one"))
     } else if !port.number.is_empty() {
         parse_host_and_port(host, port.number).map_err(SkipReason::Unparsable)
     } else if host.contains(':') {
@@ -735,18 +640,17 @@ fn to_typed_endpoint(
 
 /// Chooses among several port columns.
 ///
-/// Prefers a column whose name starts with the same word as the host column's name, so that
-/// `Internal port` goes with `Internal IP`. Otherwise, chooses the first column that is not for a
-/// source port or an internal port.
-fn choose_port_cell<'c, 'a>(
-    port_cells: &[&'c TitledCell<'a>],
-    host_cell: Option<&TitledCell>,
-) -> Option<&'c TitledCell<'a>> {
-    let host_qualifier = host_cell.and_then(|cell| cell.title.split_whitespace().next());
-    port_cells.iter().copied().min_by_key(|cell| {
-        let matches_host = cell.title.split_whitespace().next() == host_qualifier;
-        let is_secondary = cell.title_matches(SOURCE_TITLES) || cell.title_matches(INTERNAL_TITLES);
-        (!matches_host, is_secondary)
+/// Prefers a column whose heading starts with the same word as the host's, so that `Internal port`
+/// goes with `Internal IP`. Otherwise, chooses the first that is not the inner side of a mapping.
+fn choose_port_cell<'c, 'a>(ports: &[&'c Cell<'a>], host: Option<&Cell>) -> Option<&'c Cell<'a>> {
+    let first_word =
+        |cell: &Cell| cell.heading.split([' ', '_', '-']).next().map(str::to_lowercase);
+    ports.iter().copied().min_by_key(|cell| {
+        let word = first_word(cell);
+        (
+            word != host.and_then(first_word),
+            matches!(word.as_deref(), Some("internal" | "container")),
+        )
     })
 }
 
@@ -762,31 +666,38 @@ fn parse_error(line: &str) -> String {
     EXPECTED.to_string()
 }
 
-/// Chooses the cell of a table row that holds the host.
+/// Chooses the cell of a row that holds the host.
+///
+/// The best heading for an address decides, and other columns count only if their headings promise
+/// the same device. Without such a heading, any cell may hold the address.
 ///
 /// If `needs_bare_host` is set, an IP address or host name without a port is preferred. Otherwise,
 /// an address with a port is preferred. Callers set it if the table has a port column or the row
 /// describes a ping target.
-fn choose_host_cell<'c, 'a>(
-    cells: &[&'c TitledCell<'a>],
-    needs_bare_host: bool,
-) -> Option<&'c TitledCell<'a>> {
+fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Option<&'c Cell<'a>> {
+    let headed = cells.iter().filter(|cell| cell.role.is_address() && !cell.heading.is_empty());
+    let best = headed.min_by_key(|cell| cell.role);
     let mut ip = None;
     let mut full_address = None;
     let mut host_name = None;
-    for &cell in cells {
-        if cell.title_matches(SOURCE_TITLES) {
+    for &cell in cells.iter().filter(|cell| cell.role != Role::Foreign) {
+        let is_best = best.is_none_or(|best| std::ptr::eq(*best, cell));
+        // Inventories write the unspecified address for a device that has none.
+        let is_unset = best.is_some() && cell.text == "0.0.0.0";
+        if is_unset || !(is_best || matches!(cell.role, Role::Address | Role::HostName | Role::Url))
+        {
             continue;
         }
+        // A single word where an IP address belongs is a remark, such as `dynamic`.
+        let may_be_word = is_best && !matches!(cell.role, Role::Ip | Role::Qualified);
+        let may_be_name = may_be_word || cell.text.contains('.') || cell.text == "localhost";
         match find_address(cell.text) {
             Some(address) if address.parse::<IpAddr>().is_ok() => ip = ip.or(Some(cell)),
             Some(_) => full_address = full_address.or(Some(cell)),
+            None if cell.role.is_address() && may_be_name && is_host_name(cell.text) => {
+                host_name = host_name.or(Some(cell));
+            }
             None => {}
-        }
-        // If several cells look like a host name, use the last one. A generic word such as `Server`
-        // often precedes the real host name.
-        if cell.title_matches(HOST_TITLES) && is_host_name(cell.text) {
-            host_name = Some(cell);
         }
     }
     if needs_bare_host {
@@ -804,7 +715,7 @@ fn is_host_name(text: &str) -> bool {
 
 /// Splits the host cell into its comma-separated addresses, or returns the cell's whole text if it
 /// contains none. If there is no host cell, returns `[None]`, so that the row is still reported.
-fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
+fn hosts_in_cell<'a>(cell: Option<&Cell<'a>>) -> Vec<Option<&'a str>> {
     let Some(cell) = cell else {
         return vec![None];
     };
@@ -812,30 +723,29 @@ fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
     if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
 }
 
-/// Returns candidate names for the services in a table row: first the values in the name columns,
-/// then the text labels in other columns. A candidate equal to `host` is dropped, unless it is the
-/// first of several candidates.
-fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
+/// Returns candidate names for the services in a row: first the values in the name columns, then the
+/// text labels in other columns. A candidate equal to `host` is dropped, unless it is the first of
+/// several candidates.
+fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
+    let mut cells = cells.to_vec();
+    cells.sort_by_key(|cell| match cell.role {
+        Role::Name => 0,
+        Role::HostName if Some(cell.text) != host => 1,
+        Role::Label => 1,
+        Role::Foreign | Role::Ip => 3,
+        _ => 2,
+    });
     let mut names = Vec::new();
-    let mut other_labels = Vec::new();
-    for cell in cells {
-        if cell.title_matches(STATUS_TITLES) {
-            continue;
-        }
+    for cell in cells.iter().filter(|cell| cell.role != Role::Status && !cell.text.is_empty()) {
         let label = label_of(cell);
-        if cell.title_matches(NAME_TITLES) {
+        if cell.role == Role::Name {
             // In a name column, accept any text as a name, even a number. Use an address as the
             // name only if the cell contains nothing else.
-            if !label.is_empty() {
-                names.push(label);
-            } else if !cell.text.is_empty() {
-                names.push(cell.text.to_string());
-            }
+            names.push(if label.is_empty() { cell.text.to_string() } else { label });
         } else if label.contains(char::is_alphabetic) && find_protocol(&label).is_none() {
-            other_labels.push(label);
+            names.push(label);
         }
     }
-    names.append(&mut other_labels);
 
     let has_several = names.len() > 1;
     names
@@ -847,7 +757,7 @@ fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
 }
 
 /// Returns a cell's text without any addresses.
-fn label_of(cell: &TitledCell) -> String {
+fn label_of(cell: &Cell) -> String {
     let words: Vec<_> =
         cell.text.split_whitespace().filter(|word| find_address(word).is_none()).collect();
     words.join(" ").trim_end_matches(['=', ':']).to_string()
@@ -858,7 +768,7 @@ fn label_of(cell: &TitledCell) -> String {
 fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>> {
     let mut ports = Vec::<ListedPort>::new();
     let mut in_parentheses = false;
-    for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(trim_markup) {
+    for word in cell.split([' ', ',', ';', '/', '&', '+', '\n']).map(trim_markup) {
         // Treat text in parentheses after a port as a remark. It may name a protocol, but numbers
         // in it are not ports.
         if word.starts_with('(') && !ports.is_empty() {

@@ -1,0 +1,108 @@
+//! Recognises what a column holds from its heading.
+//!
+//! Every word of a heading counts. `IP address` and `Port` are the device's own, whereas `Gateway IP`
+//! and `Switch port` are not, and a word that isn't known here may mean the same.
+
+/// What a column holds. The roles up to `Url` hold the device's address, and the first of them that
+/// a table has decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Role {
+    Ip,
+    Address,
+    /// An IP address or URL with a qualifier, such as `Public IP`.
+    Qualified,
+    HostName,
+    /// The device's host, which next to an address is rather the machine that it runs on.
+    Host,
+    Url,
+    Port,
+    Name,
+    /// A word such as `Device`, which only on its own heads a column of names.
+    Label,
+    /// A word that doesn't change the meaning of the others.
+    Filler,
+    Group,
+    /// The protocol to check.
+    Type,
+    /// The protocol to check, or a name.
+    Service,
+    /// A row's status or firewall action.
+    Status,
+    /// A word that says which of a device's ports is meant.
+    PortKind,
+    /// Something that looks like an address or a port, but is not where the device is reached.
+    Foreign,
+    Unknown,
+}
+
+/// The words of each role, in lowercase and without digits.
+const WORDS: [(Role, &str); 15] = [
+    (Role::Ip, "ip ips ipv ipaddr ipaddress ipvaddress ipadresse ipadres ip地址 ipアドレス"),
+    (Role::Address, "address addresses addr adresse adres dirección direccion indirizzo адрес"),
+    (Role::HostName, "hostname fqdn dnsname dnshostname computername servername rechnername"),
+    (Role::Host, "host hosts server computer rechner domain хост"),
+    (Role::Url, "url uri endpoint"),
+    (Role::Port, "port ports remoteport tcp puerto porta poort порт 端口 ポート"),
+    (Role::Name, "name nom nombre nome naam devicename gerätename имя название 名称"),
+    (
+        Role::Label,
+        "device gerät machine equipment équipement equipo vm asset target label title bezeichnung",
+    ),
+    (
+        Role::Filler,
+        "display friendly primary main lan local internal private network destination dst ansible of or de du l n s",
+    ),
+    (
+        Role::Group,
+        "group gruppe site standort location branch filiale customer client kunde tenant mandant company firma organization organisation",
+    ),
+    (Role::Type, "type typ kind check monitoring proto protocol protokoll scheme"),
+    (Role::Service, "service services dienst"),
+    (Role::Status, "status state action aktion"),
+    (
+        Role::PortKind,
+        "external published container remote open listen listening management number nr no web http https ssh rdp smb",
+    ),
+    (
+        Role::Foreign,
+        "gateway gw standardgateway passerelle шлюз dns mac mask netmask subnet switch patch firmware version source src quelle proxy email user idrac ilo ipmi bmc",
+    ),
+];
+
+impl Role {
+    pub fn of(heading: &str) -> Role {
+        let text = heading.to_lowercase().replace(|char: char| char.is_ascii_digit(), "");
+        let words: Vec<&str> = text.split(|char: char| !char.is_alphabetic()).collect();
+        let mut roles = vec![Role::of_word(&words.concat())];
+        if roles == [Role::Unknown] {
+            roles = words.into_iter().filter(|word| !word.is_empty()).map(Role::of_word).collect();
+        }
+
+        let has = |role| roles.contains(&role);
+        let is_plain = roles.iter().all(|role| *role <= Role::Filler);
+        let first = roles.iter().copied().min().unwrap_or(Role::Unknown);
+        match first {
+            _ if has(Role::Foreign) => Role::Foreign,
+            // A heading such as `HOST:PORT` or `IP/Hostname`.
+            _ if is_plain && first.is_address() && heading.contains([':', '/']) => Role::Address,
+            _ if has(Role::Port) && !has(Role::Unknown) => Role::Port,
+            Role::Host if is_plain && has(Role::Name) => Role::HostName,
+            _ if is_plain && first != Role::Filler => first,
+            Role::Ip | Role::Url => Role::Qualified,
+            Role::Name if roles.contains(&Role::Service) => Role::Name,
+            _ => [Role::Group, Role::Type, Role::Service, Role::Status]
+                .into_iter()
+                .find(|role| has(*role))
+                .unwrap_or(Role::Unknown),
+        }
+    }
+
+    fn of_word(word: &str) -> Role {
+        let found = WORDS.iter().find(|(_, words)| words.split(' ').any(|known| known == word));
+        found.map_or(Role::Unknown, |(role, _)| *role)
+    }
+
+    pub fn is_address(self) -> bool {
+        self <= Role::Url
+    }
+}
