@@ -39,12 +39,9 @@ impl Process {
         let child = spawned.map_err(|error| explain_spawn_error(&error))?;
         let mut process =
             Process { child, started: clock::mono(), stdout: Vec::new(), stderr: Vec::new() };
-        #[cfg(unix)]
-        {
-            let Child { stdout, stderr, .. } = &mut process.child;
-            let result = set_nonblocking(stdout).and_then(|()| set_nonblocking(stderr));
-            result.map_err(|error| explain_spawn_error(&error))?;
-        }
+        let Child { stdout, stderr, .. } = &mut process.child;
+        let result = set_nonblocking(stdout).and_then(|()| set_nonblocking(stderr));
+        result.map_err(|error| explain_spawn_error(&error))?;
         Ok(process)
     }
 
@@ -108,6 +105,11 @@ where
         socket.set_nonblocking(true)?;
         *pipe = Some(P::from(socket.into()));
     }
+    Ok(())
+}
+
+#[cfg(not(unix))]
+fn set_nonblocking<P>(_: &mut Option<P>) -> io::Result<()> {
     Ok(())
 }
 
