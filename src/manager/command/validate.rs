@@ -86,6 +86,7 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
 
     let mut warnings = Vec::from_iter(fleet.unprobed_warning());
     warnings.extend(name_warnings(&fleet));
+    warnings.extend(fleet.anchor_warnings());
     warnings.extend(fleet.cron_zone_warnings());
     warnings.extend(fleet.window_zone_warnings());
     warnings.extend(scheme_warnings(bytes));

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use crate::base::units::{Cidr, HostPort};
+use super::{Fleet, FleetTarget};
+use crate::base::units::{AddressScope, Cidr, HostPort};
 use crate::model::Name;
 use crate::model::config::NAMES_MAX;
 use crate::model::config::parse_context::ParseContext;
@@ -163,6 +164,56 @@ fn check_note(text: &str) -> Result<String, String> {
     Ok(text.to_string())
 }
 
+impl Fleet {
+    /// Warns about anchors that can't tell an outage of an agent's line from other failures.
+    pub(crate) fn anchor_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for agent in self.agents.iter().filter(|agent| !agent.anchors.is_empty()) {
+            let is_anchor = |target: &&FleetTarget| agent.anchors.contains(&target.name);
+            let anchors: Vec<&FleetTarget> =
+                self.targets.iter().filter(|target| !target.paused).filter(is_anchor).collect();
+            let Some(first) = anchors.first() else { continue };
+            let is_local = |anchor: &&&FleetTarget| is_within_site(anchor, self);
+            let problem = match anchors.iter().find(is_local) {
+                _ if anchors.iter().all(|anchor| anchor.address.host == first.address.host) => {
+                    format!(
+                        "has its anchors on a single host, so a failure of {} would count as an \
+                         outage of the line",
+                        first.name
+                    )
+                }
+                Some(local) if !anchors.iter().all(|anchor| is_local(&anchor)) => format!(
+                    "mixes public anchors with {}, which is private and may respond while the line \
+                     is down",
+                    local.name
+                ),
+                _ => continue,
+            };
+            warnings.push(format!(
+                "agent {} {problem}; use two public anchors in different networks",
+                agent.name
+            ));
+        }
+        warnings
+    }
+}
+
+/// Returns whether a target may respond without the line, judging by its address or its domain.
+fn is_within_site(target: &FleetTarget, fleet: &Fleet) -> bool {
+    const LOCAL_DOMAINS: [&str; 6] =
+        [".lan", ".local", ".home", ".home.arpa", ".internal", ".fritz.box"];
+
+    if target.effective_settings(fleet.defaults.settings).needs_line == Some(true) {
+        return false;
+    }
+    if let Some(address) = target.address.literal() {
+        return AddressScope::classify(address.ip(), |_| false) != AddressScope::Public;
+    }
+    let name = format!(".{}", target.address.host).to_ascii_lowercase();
+    let name = name.trim_end_matches('.');
+    name.rfind('.') == Some(0) || LOCAL_DOMAINS.iter().any(|domain| name.ends_with(domain))
+}
+
 #[cfg(test)]
 mod tests {
     use crate::model::config::{KeyRule, parse_fleet};
@@ -180,6 +231,32 @@ mod tests {
         assert_eq!(agent.loss_threshold().per_mille, 0);
         assert!(agent.main_line[0].contains("203.0.113.9".parse().unwrap()));
         assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
+    }
+
+    #[test]
+    fn a_single_anchor_or_a_mixture_causes_a_warning() {
+        let targets = r#"["www 192.0.2.1:80", "mail 192.0.2.1:25", "shop example.org:80",
+            "gateway 10.0.0.1:80", "nas nas.lan:445", "resolver dns://10.0.0.1/example.org",
+            {"name": "old", "address": "198.51.100.1:80", "paused": true}]"#;
+        for (anchors, expected) in [
+            ("www", Some("a failure of www")),
+            ("www mail", Some("a single host")),
+            ("www old", Some("a single host")),
+            ("www shop gateway", Some("with gateway")),
+            ("shop nas", Some("with nas")),
+            ("www shop", None),
+            ("www resolver", None),
+            ("gateway nas", None),
+            ("", None),
+        ] {
+            let names: Vec<&str> = anchors.split_whitespace().collect();
+            let text = format!(
+                r#"{{"agents":[{{"name":"local","anchors":{names:?}}}],"targets":{targets}}}"#
+            );
+            let warnings = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().anchor_warnings();
+            assert_eq!(warnings.len(), usize::from(expected.is_some()), "{anchors}");
+            assert!(warnings.concat().contains(expected.unwrap_or("")), "{warnings:?}");
+        }
     }
 
     #[test]
