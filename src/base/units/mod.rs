@@ -356,6 +356,32 @@ pub fn format_latency(us: u64) -> String {
     }
 }
 
+/// Formats a measured time, rounded down to seconds, and from an hour on to minutes: `850ms`, `45s`,
+/// `1m49s`, `2d8h3m`.
+///
+/// Reports and pages all round here, so that a length has the same value wherever it is shown.
+pub(crate) fn format_length(ms: u64) -> String {
+    let precision_ms = match ms {
+        0..1_000 => 1,
+        1_000..3_600_000 => 1_000,
+        _ => 60_000,
+    };
+    format_duration(Duration::from_millis(ms / precision_ms * precision_ms))
+}
+
+/// Like [`format_length`], in the style of the pages: `1 min 49 s`.
+pub(crate) fn format_spaced_length(ms: u64) -> String {
+    if ms < 1_000 {
+        return format!("{ms} ms");
+    }
+    let mut parts = Vec::new();
+    for part in format_length(ms).split_inclusive(char::is_alphabetic) {
+        let (number, unit) = part.split_at(part.len() - 1);
+        parts.push(format!("{number} {}", if unit == "m" { "min" } else { unit }));
+    }
+    parts.join(" ")
+}
+
 /// Formats how long an incident lasted: `850ms`, `3.0s`, `45s`, `1m50s`, `8h3m12s`.
 pub(crate) fn format_incident_length(length: Duration) -> String {
     match length.as_secs() {

@@ -317,6 +317,19 @@ fn latencies_fit_six_characters() {
 }
 
 #[test]
+fn lengths_are_rounded_down() {
+    for (ms, compact, spaced) in [
+        (850, "850ms", "850 ms"),
+        (31_999, "31s", "31 s"),
+        (109_000, "1m49s", "1 min 49 s"),
+        (3_659_000, "1h", "1 h"),
+        (31 * 86_400_000 + 60_000, "31d1m", "31 d 1 min"),
+    ] {
+        assert_eq!([format_length(ms), format_spaced_length(ms)], [compact, spaced]);
+    }
+}
+
+#[test]
 fn ages_fit_five_characters() {
     for (s, text) in [
         (0, "0s"),

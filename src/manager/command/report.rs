@@ -8,15 +8,14 @@ use crate::base::error;
 use crate::base::json::{self, Field};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::control_client::send_request;
-use crate::manager::command::zone::{ZONE, command_zone, requested_zone};
-use crate::manager::history::report::{Format, Report, ReportRequest, build, customer_selection};
+use crate::manager::command::zone::{ZONE, requested_zone};
+use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
 use crate::manager::runtime::Core;
-use crate::manager::silences::{resolve_patterns, select_past};
 use crate::manager::store::invitations;
 use crate::model::Name;
 use crate::model::config::{Fleet, PATTERNS_MAX};
 use crate::model::line::LineQuality;
-use crate::model::maintenance::Span;
+use crate::model::maintenance::{Pattern, Span};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 
@@ -29,6 +28,7 @@ pub const PROGRAM: Program = Program {
     usage: &[
         "tcpmon-manager report [PATTERN...] [--month MONTH] [--format FORMAT] [OPTIONS]",
         "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [OPTIONS]",
+        "tcpmon-manager report agent:NAME [OPTIONS]",
     ],
     opts: &[
         "--month MONTH  a calendar month such as 2026-11, this or last",
@@ -48,7 +48,7 @@ pub const PROGRAM: Program = Program {
 The report covers every target, group and tag, or those that match a PATTERN
 (see silence --help):
   UPTIME    share of the observed time without an outage
-  OBSERVED  share of the scheduled time in which the state was known
+  OBSERVED  share of the time in which the state was known
   OUTAGES   number of outages, according to the target's rules
   LONGEST   duration of the longest outage
   MTTR      mean duration of the outages that have ended
@@ -57,7 +57,8 @@ TIME divides each target's time into up, down, excluded and unobserved.
 FAILED PROBES lists targets that had failures but no outage.
 SITE shows how long each agent's line, LAN, host or process was down.
 --json adds the results of each agent.
-The HTML report of a group is for the customer, and has no private details.",
+The HTML report of a group is for the customer, and has no private details.
+agent:NAME reports on the line of one site alone, for its provider.",
     free_max: PATTERNS_MAX,
 };
 
@@ -68,16 +69,18 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let unobserved = args.value("--unobserved", str::parse)?;
     let path = args::fleet_path(args)?;
     let data = args::data_dir(args)?;
-    let fleet = load_fleet(&data, &path)?;
-    let period = requested_period(args, &fleet)?;
+    let fleet = Arc::new(load_fleet(&data, &path)?);
+    let subject = Subject::parse(args.positionals(), &fleet)?;
+    let period = requested_period(args, &fleet, &subject.patterns)?;
     let request = ReportRequest { unobserved, ..period };
-    let report = requested_report(&data, &fleet.into(), args.positionals(), request, format)?;
+    let report = subject
+        .report(&data, &fleet, request, format, |report| fetch_unfinished_minutes(&data, report))?;
     if !data.is_dir() {
         let data = data.display();
         let _ =
             writeln!(io::stderr(), "{data} does not exist, so the report is empty; check --data");
     }
-    if format == Format::Csv && (!report.is_final() || report.has_lost_results()) {
+    if format == Format::Csv && (!report.is_final() || report.has_lost_results) {
         // CSV has no field for the warning that the report is not final, so print it to stderr.
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
     }
@@ -93,27 +96,6 @@ fn load_fleet(data: &Path, path: &Path) -> error::Result<Fleet> {
         let _ = writeln!(io::stderr(), "{problems}\nthe report uses the file's last valid version");
         Ok(fleet)
     })
-}
-
-/// Builds the report on the targets that `patterns` select. If it is to be HTML and they select a
-/// customer, it has only what the customer may see.
-pub(crate) fn requested_report(
-    data: &Path,
-    fleet: &Arc<Fleet>,
-    patterns: &[String],
-    request: ReportRequest,
-    format: Format,
-) -> error::Result<Report> {
-    let selection = select_past(patterns, fleet)?;
-    let patterns = resolve_patterns(patterns, fleet)?;
-    let request = request.for_customer(fleet, &patterns);
-    let customer = customer_selection(fleet, &patterns).filter(|_| format == Format::Html);
-    let selection = customer.as_ref().unwrap_or(&selection);
-    let mut report = build(data, fleet, request, selection)?;
-    if needs_unfinished_minutes(&report) {
-        report.add_unfinished_minutes(&fetch_unfinished_minutes(data), selection);
-    }
-    Ok(if customer.is_some() { report.for_customer(fleet, selection) } else { report })
 }
 
 /// Handles [`UNFINISHED_MINUTES`] in the running manager.
@@ -132,7 +114,10 @@ fn needs_unfinished_minutes(report: &Report) -> bool {
 
 /// Asks the running manager for the measurements that its agents have not recorded yet. A report is
 /// valid without them, so any failure yields none.
-fn fetch_unfinished_minutes(data: &Path) -> Vec<(Name, LineQuality)> {
+fn fetch_unfinished_minutes(data: &Path, report: &Report) -> Vec<(Name, LineQuality)> {
+    if !needs_unfinished_minutes(report) {
+        return Vec::new();
+    }
     let response = send_request(data, &[UNFINISHED_MINUTES]).ok().flatten().unwrap_or_default();
     let value = json::parse(response.as_bytes()).ok();
     value.and_then(|value| Vec::read(&value).ok()).unwrap_or_default()
@@ -155,17 +140,20 @@ fn requested_format(args: &Args) -> Result<Format, String> {
 }
 
 /// Returns a report request for the period given by `--month`, or by `--since` and `--until`.
-fn requested_period(args: &Args, fleet: &Fleet) -> Result<ReportRequest, EarlyExit> {
+fn requested_period(
+    args: &Args,
+    fleet: &Fleet,
+    patterns: &[Pattern],
+) -> Result<ReportRequest, EarlyExit> {
     let now = clock::wall();
-    let zone = command_zone(args, fleet)?;
-    let has_own_zone = requested_zone(args)?.is_some();
-    // Ignore invalid patterns here, because the selection reports them.
-    let patterns = resolve_patterns(args.positionals(), fleet).unwrap_or_default();
+    let own_zone = requested_zone(args)?;
+    let has_own_zone = own_zone.is_some();
+    let zone = own_zone.unwrap_or_else(|| fleet.zone_for(patterns));
     let month = args.parsed("--month", |text| {
         if has_own_zone {
             return ReportRequest::for_month(text, now, &zone);
         }
-        ReportRequest::for_month_of(text, now, fleet, &patterns)
+        ReportRequest::for_month_of(text, now, fleet, patterns)
     })?;
     let Some(month) = month else {
         let (from, until) = args::period(args, now, &zone)?;

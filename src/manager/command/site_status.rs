@@ -46,7 +46,7 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
 
     let mut out = current_state(agent, now);
-    out += &incident_table(listed, &snapshot.zone);
+    out += &incident_table(listed, &snapshot.zone, "ongoing");
     out += &address_table(&site, LISTED_MAX, &snapshot.zone);
     out += &disconnection_table(&disconnections, &snapshot.zone);
     if incidents.is_empty() && disconnections.is_empty() {

@@ -10,7 +10,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
-use crate::model::wording::{Diagnosis, Problem, Reason, Status};
+use crate::model::wording::{Diagnosis, Problem, Reason, SiteProblem, Status};
 use crate::model::{Name, Trust, Wall};
 
 #[cfg(not(test))]
@@ -64,15 +64,26 @@ impl Cell {
         Cell { class, us: None, text: text.to_string() }
     }
 
-    /// Creates a cell that shows the latency of an agent's most recent successful probe of a
-    /// target.
     fn with_latency(class: StateClass, row: &RowStatus) -> Cell {
-        let us = match (row.us, row.why) {
-            (Some(us), None) => Some(us),
-            _ => row.recent.iter().flatten().next_back().map(|us| us.get().into()),
-        };
-        Cell { class, us, text: String::new() }
+        Cell { class, us: latest_latency(row), text: String::new() }
     }
+}
+
+/// Returns the latency of a row's latest successful probe, in microseconds. A row is still up after
+/// a single failure, whose duration is no latency.
+pub(crate) fn latest_latency(row: &RowStatus) -> Option<u64> {
+    let us = row.us?;
+    if row.why.is_none() {
+        return Some(us);
+    }
+    row.recent.iter().flatten().next_back().map(|us| us.get().into())
+}
+
+/// Returns the [`latest_latency`] of a target that is up or slow.
+pub(crate) fn current_latency(target: &TargetStatus<'_>) -> Option<u64> {
+    let agreeing = target.rows.iter().filter(|row| row.state == target.state);
+    let latest = agreeing.max_by_key(|row| row.at)?;
+    latest_latency(latest).filter(|_| target.state.is_responding() == Some(true))
 }
 
 /// A column in the table of targets by location. It shows one agent, or several that were merged.
@@ -311,12 +322,21 @@ fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
 pub fn describe_unavailable_agents<'a>(
     agents: impl Iterator<Item = &'a AgentStatus>,
 ) -> Option<String> {
-    let lost: Vec<&AgentStatus> = agents.filter(|agent| agent.is_lost).collect();
-    if let [only] = lost[..] {
-        return only.site_problem().map(|(problem, _)| problem.sentence(only.name.as_str()));
+    let (offline, away): (Vec<_>, Vec<_>) =
+        agents.filter(|agent| agent.is_lost).partition(|agent| agent.is_connected());
+    let mut parts = Vec::new();
+    for (agents, problem, plural) in [
+        (offline, SiteProblem::NoNetwork, "have lost their network"),
+        (away, SiteProblem::Away, "are away"),
+    ] {
+        let names: Vec<&str> = agents.iter().map(|agent| agent.name.as_str()).collect();
+        match names[..] {
+            [] => {}
+            [only] => parts.push(problem.sentence(only)),
+            _ => parts.push(format!("{} {plural}", format_list(&names, NAMED_MAX))),
+        }
     }
-    let names: Vec<&str> = lost.iter().map(|agent| agent.name.as_str()).collect();
-    (!names.is_empty()).then(|| format!("{} are not reporting", format_list(&names, NAMED_MAX)))
+    (!parts.is_empty()).then(|| parts.join("; "))
 }
 
 /// Compares a target's states at its locations. Returns `None` if that adds nothing to its state, as

@@ -64,6 +64,8 @@ pub struct AgentReplay<C> {
     records: RecordRouter,
     /// The run and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
+    /// The latest result that a summary has covered, on the agent's clock.
+    summarised_until: Wall,
 
     pub rows: ByName<Box<HistoricalRow<C>>>,
     pub(super) site: SiteRecords,
@@ -84,6 +86,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             matcher,
             records,
             position: None,
+            summarised_until: Wall(0),
             rows: ByName::default(),
             site: SiteRecords::default(),
             has_new_faults: false,
@@ -116,6 +119,15 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             self.site.add_loss(epoch, SeqSpan { first: seq + 1, seq: record.span().first - 1 });
         }
         self.site.apply(epoch, record, recorded_at);
+        if let Body::Summary { of, .. } = &record.body {
+            // The results of an empty summary are counted in an earlier one. They are lost if that
+            // never arrived, because this manager already had some of the records that it replaced.
+            self.summarised_until =
+                of.iter().map(|one| one.to).fold(self.summarised_until, Wall::max);
+            if self.summarised_until < record.at {
+                self.site.add_loss(epoch, record.span());
+            }
+        }
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);
         self.has_new_faults |= matches!(record.body, Body::Path { .. } | Body::Clock { .. });

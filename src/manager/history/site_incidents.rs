@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::sites::SiteReport;
 use crate::base::text::table::following_table;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_count, format_incident_length};
+use crate::base::units::{format_count, format_length, millis};
 use crate::manager::evaluate::site::{
     ONGOING, SiteCause, SiteOutage, describe_evidence, describe_trace,
 };
@@ -199,22 +199,23 @@ pub(crate) fn summarise(incidents: &[SiteIncident<'_>]) -> String {
     for (label, (count, length)) in totals {
         let times =
             if count == 1 { "once".to_string() } else { format!("{} times", format_count(count)) };
-        parts.push(format!("{label} {times} ({})", format_incident_length(length)));
+        parts.push(format!("{label} {times} ({})", format_length(millis(length))));
     }
     parts.join("; ")
 }
 
-/// Formats a plain-text table of `incidents`, or nothing if there are none.
-pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone) -> String {
+/// Formats a plain-text table of `incidents`, or nothing if there are none. `no_end` stands for the
+/// end of an incident that outlasted the period.
+pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone, no_end: &str) -> String {
     let mut rows = Vec::new();
     for incident in incidents {
         let began = zone.local(incident.from);
         let ended =
-            incident.until.map_or("ongoing".to_string(), |until| zone.local(until).to_string());
+            incident.until.map_or(no_end.to_string(), |until| zone.local(until).to_string());
         rows.push([
             began.to_string(),
             ended,
-            format_incident_length(incident.length),
+            format_length(millis(incident.length)),
             incident.describe(),
         ]);
         rows.extend(

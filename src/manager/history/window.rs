@@ -532,18 +532,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         deleted
     }
 
-    /// Returns how long the target was scheduled to be probed within the window, by `agent` or, if
-    /// that is `None`, by any agent. Maintenance periods that are excluded from uptime are not
-    /// counted. A pause counts for the target as a whole, so that it lowers the share of observed time.
+    /// Returns for how long results of the target were expected within the window, from `agent` or,
+    /// if that is `None`, at all. That includes the time before the agent joined, but not maintenance
+    /// that is excluded from uptime. A pause counts only for the target as a whole.
     pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>, selection: &Selection) -> u64 {
-        let mut scheduled = self.scheduled(target, agent, selection);
-        if agent.is_none() {
-            let paused = self.paused(target).intersection(&self.selected_spans(target, selection));
-            for span in paused.within(self.scope.window) {
-                scheduled.insert(span);
-            }
+        let mut expected = self.existed(target, selection);
+        if let Some(agent) = agent {
+            // Before the catalogue began, only an agent's records show what it was to probe.
+            let mut known = Vec::from(self.scheduled(target, Some(agent), selection));
+            known.push(Span { from: self.scope.catalogue.started(), ..Span::ALL });
+            let assigned = self.expected_from(target, agent).intersection(&Spans::new(known));
+            expected = expected.intersection(&assigned);
         }
-        scheduled.without(&self.scope.targets[target].excluded).total_ms()
+        expected.without(&self.scope.targets[target].excluded).total_ms()
     }
 
     /// Returns the periods within the window in which `agent` (or any agent, if `None`) was

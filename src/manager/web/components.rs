@@ -13,7 +13,7 @@ use crate::manager::board::{
     RowStatus, State, TargetStatus, describe_observers, describe_slow_criteria,
 };
 use crate::manager::display::locations::{
-    StateClass, class, reason, remarks, strip_connect_prefix,
+    StateClass, class, current_latency, reason, remarks, strip_connect_prefix,
 };
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
@@ -118,7 +118,7 @@ pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
     Some(format!("seen {}", describe_observers(agents, total)))
 }
 
-/// Formats a duration in whole seconds, minutes, hours or days. Hours are used up to two days, and
+/// Formats an age or a window, unlike the measured length of an outage, in whole seconds, minutes, hours or days. Hours are used up to two days, and
 /// are followed by any remaining minutes, as in `26 h 5 min`.
 pub fn format_elapsed(duration: Duration) -> String {
     let s = duration.as_secs();
@@ -175,6 +175,13 @@ pub fn format_ms(us: Option<u64>) -> String {
     format!("{:.digits$}", us as f64 / 1e3)
 }
 
+/// Summarises the line of a chart for those who can't see it, as in `2.6 to 34 ms, latest 12 ms`.
+pub fn describe_latencies(line: impl Iterator<Item = u64> + Clone) -> String {
+    let Some(latest) = line.clone().last() else { return "no results".to_string() };
+    let [lowest, highest, latest] = [line.clone().min(), line.max(), Some(latest)].map(format_ms);
+    format!("{lowest} to {highest} ms, latest {latest} ms")
+}
+
 /// Formats an uptime such as `99.95%`. Empty if there are no results.
 pub fn format_uptime(uptime: &Uptime) -> Html {
     match uptime.share().hundredths() {
@@ -194,9 +201,6 @@ pub fn tile(title: &str, value: Html, note: &str) -> Html {
     let value = if value.is_empty() { html!("–") } else { value };
     html!("<small>{}</small><strong>{}</strong><small>{}</small>", title, value, note)
 }
-
-/// The opening tags and the header row of a table of targets or agents.
-pub const TABLE_HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95<th>Uptime 24 h<th>30 d<th>Latest</thead><tbody>\n";
 
 /// The uptime of one target (overall, or as seen by one agent), or of several targets together.
 #[derive(Default)]
@@ -258,22 +262,38 @@ impl<'v> Table<'v> {
         html!("<i>last {}, </i>{} per bar", total, format_elapsed(length))
     }
 
+    /// Returns the headings of the two uptime columns. The first is empty while the history is short.
+    fn uptime_headings(&self) -> [Html; 2] {
+        let window = format_window(30, self.age);
+        if self.has_short_history() {
+            let window = if self.age.is_zero() { "" } else { &window };
+            return [Html::default(), html!("uptime {}", window)];
+        }
+        [html!("uptime 24 h"), html!("<em>uptime </em>{}", window)]
+    }
+
+    /// Returns the opening tags of a table, with the header row that screen readers use. Its uptime
+    /// columns take their names from the visible headings, which are kept up to date.
+    pub fn head(&self) -> Html {
+        let [day, month] = self.uptime_headings().map(|heading| heading.without_tags());
+        html!(
+            "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95\
+             <th aria-labelledby=\"hd\">{}<th aria-labelledby=\"hm\">{}<th>Latest</thead><tbody>\n",
+            if day.is_empty() { html!("uptime 24 h") } else { day },
+            month
+        )
+    }
+
     /// Adds the column headings. `first` is the heading of the name column, and `bars` is the
     /// heading of the uptime bars.
     pub fn add_column_headings(&self, page: &mut Page, first: Html, bars: Html) {
-        let window = format_window(30, self.age);
-        let mut day_heading = "uptime 24 h";
-        let mut month_heading = html!("<em>uptime </em>{}", window);
-        if self.has_short_history() {
-            day_heading = "";
-            month_heading = html!("uptime {}", if self.age.is_zero() { "" } else { &window });
-        }
+        let [day_heading, month_heading] = self.uptime_headings();
         page.html += html!(
             "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span>",
             first
         );
         // These change together with the rows as the history grows.
-        page.add_live_element("hd", "", "span", &[("span", Html::text(day_heading))]);
+        page.add_live_element("hd", "", "span", &[("span", day_heading)]);
         page.add_live_element("hm", "", "span", &[("span", month_heading)]);
         page.add_live_element("hb", "", "p", &[("span", bars), ("span", html!("now"))]);
         page.html += html!("</div>");
@@ -326,7 +346,7 @@ impl<'v> Table<'v> {
         let agent = agent_row.map(|row| &row.agent);
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
-        let current_us = status.last_us.filter(|_| status.state.is_responding() == Some(true));
+        let current_us = current_latency(status);
         let recent = |us: Option<u64>| format_ms(us.filter(|_| status.state != State::Stale));
 
         let cells = [

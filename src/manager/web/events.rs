@@ -3,12 +3,11 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use super::components::{
-    describe_cause, format_elapsed, list_item, site_link, target_link, time_element,
-};
+use super::components::{describe_cause, list_item, site_link, target_link, time_element};
 use super::{View, sites};
 use crate::base::html::Html;
 use crate::base::text::with_cause;
+use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::MIN_DISCONNECTED_TIME;
 use crate::manager::display::locations::StateClass;
 use crate::manager::history::sites::SiteReport;
@@ -55,7 +54,7 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
     let Ended { change, words, count } = *ended;
     let mut text = words.to_string();
     if !change.counted().is_zero() {
-        text += &format!(" for {}", format_elapsed(change.counted()));
+        text += &format!(" for {}", format_spaced_length(millis(change.counted())));
     } else if change.uncounted_ms > 0 {
         text += ", with no downtime counted";
     }

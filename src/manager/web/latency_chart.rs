@@ -1,11 +1,13 @@
 //! The SVG chart of a target's median latency, with a line per agent and a band per outage.
 
 use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis};
-use super::components::format_ms;
+use super::components::{describe_latencies, format_ms};
 use super::{ListedTarget, View};
 use crate::base::html::{Html, html};
 use crate::base::text::truncate;
+use crate::base::units::pluralize;
 use crate::manager::board::{RowStatus, State, TargetStatus};
+use crate::manager::display::locations::latest_latency;
 use crate::manager::history::window::Outage;
 use crate::model::Wall;
 use crate::model::stats::RecentStats;
@@ -55,10 +57,15 @@ pub fn render(
         paths += html!("<path class=\"a{}\" d=\"{}\"/>", index % COLOURS, data);
     }
 
-    let bands: Html = outages
-        .iter()
-        .map(|outage| time_axis.band(outage.from, outage.until, "down", HEIGHT))
-        .collect();
+    let bands =
+        outages.iter().map(|outage| time_axis.band(outage.from, outage.until, "down", HEIGHT));
+    let bands: Vec<Html> = bands.filter(|band| !band.is_empty()).collect();
+    let mut summary = Vec::new();
+    for (row, line) in rows.iter().zip(&lines) {
+        let agent = if view.agents.is_empty() { String::new() } else { format!("{} ", row.agent) };
+        summary.push(agent + &describe_latencies(line.iter().copied().filter(|us| *us > 0)));
+    }
+    summary.push(pluralize(bands.len(), "outage"));
     let mut labels = time_axis.labels(&view.zone, TIME_LABELS_Y);
     if !view.agents.is_empty() {
         labels += line_labels(rows, &lines, &latency_axis);
@@ -68,7 +75,8 @@ pub fn render(
         range = range,
         width = time_axis.width,
         height = HEIGHT,
-        bands = bands,
+        summary = summary.join("; "),
+        bands = Html::from_iter(bands),
         lines = paths,
         low = latency_axis.label(1, ""),
         middle = latency_axis.label(2, ""),
@@ -114,7 +122,7 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> H
     for (line_index, (row, line)) in rows.iter().zip(lines).enumerate() {
         let last_us = line.iter().copied().rfind(|us| *us > 0);
         let value = match row.state {
-            State::Up | State::Slow => format_ms(last_us.or(row.us)),
+            State::Up | State::Slow => format_ms(last_us.or_else(|| latest_latency(row))),
             State::Down | State::Unreachable => "down".to_string(),
             State::Stale | State::Unknown => "no data".to_string(),
         };

@@ -4,12 +4,13 @@
 use std::ops::Range;
 
 use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis};
-use super::components::format_ms;
+use super::components::{describe_latencies, format_ms};
 use crate::base::html::{Html, html};
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident};
 use crate::model::line::LineLatency;
+use crate::model::stats::Ratio;
 
 /// The y coordinates of the top and the bottom of the lane that shows packet loss.
 const LOSS_TOP: u64 = HEIGHT + 28;
@@ -73,9 +74,12 @@ pub fn render(
             format_ms(Some(last.p50_us))
         );
     }
+    let total_loss: Ratio = buckets.iter().map(QualitySummary::loss).sum();
     let chart = html!(
         include_str!("line_chart.svg"),
         range = time_axis.range,
+        latencies = describe_latencies(latencies.iter().flatten().map(|latency| latency.p50_us)),
+        total_loss = total_loss.short_percent().as_deref().unwrap_or("unknown"),
         width = time_axis.width,
         height = LOSS_BOTTOM + 1,
         bands = backup_bands + outage_bands,

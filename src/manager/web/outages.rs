@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use super::api::requested_window;
-use super::components::{format_elapsed, seen_by};
+use super::components::seen_by;
 use super::{Result, View, Web, bad_request, history_unread};
 use crate::base::crypto::sha256;
 use crate::base::html::{Html, html};
 use crate::base::json::document;
 use crate::base::text::hex;
 use crate::base::time_zone::Zone;
-use crate::base::units::timestamp;
+use crate::base::units::{format_spaced_length, timestamp};
 use crate::manager::history::window::{OUTAGES_MAX, Outage};
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
@@ -62,7 +62,8 @@ impl Cursor {
 /// lists the outages of the agents' own hosts and networks.
 pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     let selected = view.select(request.query("target"))?;
-    let selection = selected.selection();
+    let no_target = || bad_request("target", "expected the name of a target");
+    let selection = selected.subject.targets().ok_or_else(no_target)?;
     let invalid_cursor = || bad_request("cursor", "expected the value from the link in \"next\"");
     let cursor = request.query("cursor").map(|text| Cursor::parse(text).ok_or_else(invalid_cursor));
     let cursor = cursor.transpose()?;
@@ -167,7 +168,7 @@ fn entry_xml(manager: Id, outage: &Outage, public_name: &Name, title: &str) -> H
 
     let state = match outage.until {
         None => "is down".to_string(),
-        Some(_) => format!("was down for {}", format_elapsed(Duration::from_millis(outage.ms))),
+        Some(_) => format!("was down for {}", format_spaced_length(outage.ms)),
     };
 
     // Build a summary such as `seen from office: connect to …`. It is empty in public views.

@@ -69,7 +69,10 @@ addEventListener('click',async e=>{
   if(!token)return;
   const {target}=link.closest('[data-target]').dataset,long=link.dataset.for,headers={Authorization:'Bearer '+token};
   const ask=long?{method:'POST',body:JSON.stringify(long=='up'?{target,until_up:true}:{target,for:long})}:{method:'DELETE'};
-  const say=text=>{link.parentNode.querySelector('small').textContent=text};
+  // A live update replaces the text beside a row's link, so screen readers get it in a lasting place.
+  const beside=link.parentNode.querySelector('small'),spoken=beside.matches('[role]')?beside:one('#said');
+  const say=text=>{beside.textContent=spoken.textContent=text};
+  say('');
   try{
     const answer=await fetch(near(one('h1 a').getAttribute('href')+'api/v1/silences'+(long?'':'?target='+target)),{...ask,headers,redirect:'error'});
     if(answer.ok)sessionStorage.token=token;else delete sessionStorage.token;

@@ -128,7 +128,9 @@ fn navigation(report: &Report, request: &Request) -> Html {
     }
     links += html!("<span></span>");
     let period = ["month", "since", "until"];
-    links += link(request, &period, "format=csv", "Targets as CSV");
+    if !report.is_for_provider() {
+        links += link(request, &period, "format=csv", "Targets as CSV");
+    }
     links += link(request, &period, "format=csv&outages=true", "Outages as CSV");
     element("nav", links)
 }

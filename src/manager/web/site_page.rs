@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use super::chart_axes::{TimeAxis, range_links};
 use super::components::{
-    format_elapsed, format_elapsed_coarse, format_ms, format_uptime, format_window, latency_tile,
-    list_item, list_or_message, tile, time_element,
+    format_elapsed_coarse, format_ms, format_uptime, format_window, latency_tile, list_item,
+    list_or_message, tile, time_element,
 };
 use super::page::Page;
 use super::query::Query;
 use super::status_page::HOUR;
 use super::{Result, View, line_chart, not_found};
 use crate::base::html::{Html, element, html};
-use crate::base::units::format_incident_length;
+use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::line::{line_class, line_facts, line_hints};
 use crate::manager::display::locations::StateClass;
@@ -62,7 +62,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let chart = line_chart::render(&time_axis, &buckets, &incidents, &view.zone);
     page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
 
-    let list = incident_list(view, &incidents, age);
+    let list = incident_list(view, agent, &incidents, age);
     page.add_live_element("o", "q", "section", &[("h2", html!("Incidents")), ("section", list)]);
 
     let mut facts = Html::default();
@@ -120,7 +120,7 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> Result<[Html; 
             let uptime = last_days(view, agent, days)?.uptime;
             let downtime = match uptime.down_ms {
                 0 => String::new(),
-                ms => format!("{} down", format_elapsed(Duration::from_millis(ms))),
+                ms => format!("{} down", format_spaced_length(ms)),
             };
             tiles[index] = tile(&format!("{prefix}{window}"), format_uptime(&uptime), &downtime);
         }
@@ -151,7 +151,12 @@ fn default_range(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> 
 }
 
 /// Formats the latest incidents, newest first.
-fn incident_list(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> Html {
+fn incident_list(
+    view: &View,
+    agent: &AgentStatus,
+    incidents: &[SiteIncident<'_>],
+    age: Duration,
+) -> Html {
     let mut items = Html::default();
     for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
         let class = match incident.kind {
@@ -159,7 +164,7 @@ fn incident_list(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> 
             IncidentKind::Degraded(_) | IncidentKind::Backup => StateClass::Slow,
         };
         let start = element("a class=\"i\"", time_element(incident.from, view.now, &view.zone));
-        let mut length = format_incident_length(incident.length);
+        let mut length = format_spaced_length(millis(incident.length));
         if incident.until.is_none() {
             length += ", ongoing";
         }
@@ -172,11 +177,12 @@ fn incident_list(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> 
         );
     }
     let mut list =
-        list_or_message("inc w", items, &format!("None in {}.", format_window(DAYS.into(), age)));
+        list_or_message("inc", items, &format!("None in {}.", format_window(DAYS.into(), age)));
     if incidents.len() > INCIDENTS_MAX {
         list += html!(
-            "<p>and {} more in the <a href=\"../report?month=this\">report</a></p>",
-            incidents.len() - INCIDENTS_MAX
+            "<p>and {} more in the <a href=\"../report?month=this&amp;target=agent:{}\">report</a></p>",
+            incidents.len() - INCIDENTS_MAX,
+            agent.name
         );
     }
     list

@@ -2,10 +2,11 @@
 //! site is the location of one agent.
 
 use super::View;
-use super::components::{format_elapsed, format_uptime, list_item, time_element};
+use super::components::{format_uptime, list_item, time_element};
 use super::outages::RECENT;
 use super::page::Page;
 use crate::base::html::{Html, element, html};
+use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::SiteOutage;
@@ -59,7 +60,7 @@ pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
 /// outage is styled as down.
 fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
     let cause = IncidentKind::Outage(*outage).label();
-    let mut text = format!("{cause} for {}", format_elapsed(outage.until.since(outage.from)));
+    let mut text = format!("{cause} for {}", format_spaced_length(millis(outage.length())));
     let mut class = StateClass::Up;
     if site.end_of(outage).is_none() {
         text += ", ongoing";

@@ -6,9 +6,8 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::components::{
-    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
-    format_ms, format_uptime, format_window, list_or_message, shows_address_below, site_link,
-    target_link,
+    TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse, format_ms,
+    format_uptime, format_window, list_or_message, shows_address_below, site_link, target_link,
 };
 use super::page::Page;
 use super::query::Query;
@@ -533,7 +532,7 @@ fn add_table<'r>(
     table: &Table<'_>,
     rows: impl IntoIterator<Item = &'r TargetRow<'r>>,
 ) {
-    page.html += Html::literal(TABLE_HEAD);
+    page.html += table.head();
     for TargetRow { status, target } in rows {
         let name = status.name;
         let mut keywords = table.view.tags(target).join(" ");

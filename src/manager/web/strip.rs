@@ -169,15 +169,20 @@ pub fn run_strip(runs: &[RunResult], is_unobserved: bool) -> Html {
     for run in runs {
         styles.push(if *run == RunResult::Succeeded { BarStyle::Up } else { BarStyle::Down });
     }
-    let failed = styles.iter().filter(|style| **style == BarStyle::Down).count();
     styles.extend(is_unobserved.then_some(BarStyle::NoData));
-    let count = pluralize(runs.len(), "run");
+    // A deadline that passed without a check-in has a bar, but is not a run.
+    let count_of = |result| runs.iter().filter(|run| **run == result).count();
+    let mut label = pluralize(runs.len() - count_of(RunResult::Missed), "run");
+    for result in [RunResult::Failed, RunResult::Missed] {
+        if let count @ 1.. = count_of(result) {
+            label += &format!(", {count} {}", result.word());
+        }
+    }
     html!(
-        "<svg role=\"img\" aria-label=\"{}, {} failed or missed\"><text x=\"{}\" y=\"14\">{}</text>{}</svg>",
-        count,
-        failed,
+        "<svg role=\"img\" aria-label=\"{}\"><text x=\"{}\" y=\"14\">{}</text>{}</svg>",
+        label,
         WIDTH - RUN_PITCH * (styles.len() + 1),
-        count,
+        label,
         paths(&styles, RUN_PITCH, " stroke-dasharray=\"7 3\"")
     )
 }

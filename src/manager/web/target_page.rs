@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::chart_axes::range_links;
 use super::components::{
-    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, format_elapsed,
-    format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
-    notes_html, seen_by, tile, time_element,
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, format_elapsed, format_elapsed_coarse,
+    format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, seen_by,
+    tile, time_element,
 };
 use super::page::Page;
 use super::query::Query;
@@ -14,7 +14,7 @@ use super::status_page::{HOUR, needs_attention};
 use super::{ListedTarget, Result, Schedule, View, latency_chart, not_found, outages};
 use crate::base::html::{Html, element, html};
 use crate::base::text::truncate;
-use crate::base::units::format_duration;
+use crate::base::units::{format_duration, format_spaced_length};
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
@@ -66,7 +66,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         Some(_) => format!("None in {}.", format_window(30, age)),
         None => "None recorded yet.".to_string(),
     };
-    let list = list_or_message("inc w", items, &if_empty);
+    let list = list_or_message("inc", items, &if_empty);
     page.add_live_element("o", "q", "section", &[("h2", html!("Outages")), ("section", list)]);
 
     page.html +=
@@ -192,7 +192,7 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32, age: Duration
         }
         (0, None | Some(0)) => String::new(),
         (0, Some(failed)) => format!("{}% failed", percent(failed)),
-        (down_ms, _) => format!("{} down", format_elapsed(Duration::from_millis(down_ms))),
+        (down_ms, _) => format!("{} down", format_spaced_length(down_ms)),
     };
     tile(title, format_uptime(&uptime), &note)
 }
@@ -220,7 +220,7 @@ fn add_agent_table(
     };
     table.add_column_headings(page, html!("<h2>Seen from</h2>"), bars);
     page.html += html!("<div class=\"card\">");
-    page.html += Html::literal(TABLE_HEAD);
+    page.html += table.head();
     for (index, row) in status.rows.iter().enumerate() {
         let agent_status = status_from_agent(status, row);
         // With one agent, the banner has said it all.
@@ -267,7 +267,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
     }
 
     let start = element("a class=\"i\"", time_element(outage.from, view.now, &view.zone));
-    let duration = format_elapsed(Duration::from_millis(outage.ms));
+    let duration = format_spaced_length(outage.ms);
     list_item(StateClass::Down, start, element("time", duration), notes.join(", "))
 }
 

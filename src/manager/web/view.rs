@@ -20,18 +20,17 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::QualitySummary;
-use crate::manager::history::report::{self, Format, Report, ReportRequest};
+use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
 use crate::manager::history::runs::{TOLERANCE, latest_runs};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends};
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
-use crate::manager::silences;
 use crate::model::alert::Change;
 use crate::model::config::{Fleet, FleetTarget, Selection};
 use crate::model::heartbeat::{JobRun, Timing};
-use crate::model::maintenance::{GROUP, Pattern, Span};
+use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::wording::RunResult;
 use crate::model::{Id, Mono, Name, TargetAddress, Wall, millis};
@@ -467,37 +466,31 @@ impl View {
         }
     }
 
-    /// Returns the targets that `pattern` selects. The default is all that the audience may get a
-    /// report on.
+    /// Returns the targets that the pattern in `text` selects or, for the operator, the site
+    /// `agent:NAME`. The default is all that the audience may get a report on.
     ///
     /// # Errors
     ///
     /// Fails if the pattern is invalid, matches nothing, or is not allowed for this audience.
-    pub fn select(&self, pattern: Option<&str>) -> Result<Selected> {
-        let (patterns, selection) = match &self.grant {
+    pub fn select(&self, text: Option<&str>) -> Result<Selected> {
+        let subject = match &self.grant {
             Grant::Public => return Err(access::login_required()),
             Grant::Everything => {
-                let patterns =
-                    Vec::from_iter(pattern.map(|text| self.parse_pattern(text)).transpose()?);
-                let texts: Vec<String> = patterns.iter().map(Pattern::to_string).collect();
-                let selection = silences::select_past(&texts, &self.names.fleet)
-                    .map_err(|error| Reply::text(404, &error.to_string()))?;
-                (patterns, selection)
-            }
-            Grant::Group(group) => {
-                let own_pattern = format!("{GROUP}{group}");
-                if pattern.is_some_and(|pattern| pattern != own_pattern) {
-                    return Err(Reply::text(403, "target: this token covers only its own group"));
+                let text = text.map(|text| self.names.resolve_pseudonym(text));
+                if text.is_some_and(|text| {
+                    !text.starts_with(AGENT) && text.parse::<Pattern>().is_err()
+                }) {
+                    return Err(bad_request("target", "expected the name of a target"));
                 }
-                (own_pattern.parse().into_iter().collect(), Selection::of_group(group))
+                Subject::parse(text.map(String::from).as_slice(), &self.names.fleet)
+                    .map_err(|error| Reply::text(404, &error.to_string()))?
             }
+            Grant::Group(group) if text.is_some_and(|text| text != format!("{GROUP}{group}")) => {
+                return Err(Reply::text(403, "target: this token covers only its own group"));
+            }
+            Grant::Group(group) => Subject::of_group(group),
         };
-        Ok(Selected { zone: self.core.fleet().zone_for(&patterns), patterns, selection })
-    }
-
-    fn parse_pattern(&self, text: &str) -> Result<Pattern> {
-        let pattern = self.names.resolve_pseudonym(text).parse();
-        pattern.map_err(|_| bad_request("target", "expected the name of a target"))
+        Ok(Selected { zone: self.core.fleet().zone_for(&subject.patterns), subject })
     }
 
     /// Returns a request for the report on the month that `text` names. The error describes the
@@ -507,29 +500,20 @@ impl View {
         text: &str,
         selected: &Selected,
     ) -> std::result::Result<ReportRequest, String> {
-        ReportRequest::for_month_of(text, self.now, &self.core.fleet(), &selected.patterns)
+        ReportRequest::for_month_of(text, self.now, &self.core.fleet(), &selected.subject.patterns)
     }
 
-    /// Builds a report on the `selected` targets. The operator gets a customer's HTML report as the
-    /// customer does, so that it can be passed on.
+    /// Builds a report on the `selected` targets or site.
     pub fn report(
         &self,
         request: ReportRequest,
         selected: &Selected,
         format: Format,
     ) -> Result<Report> {
-        let fleet = self.core.fleet();
-        let request = request.for_customer(&fleet, &selected.patterns);
-        let customer = match (&self.operator, format) {
-            (None, _) => Some(selected.selection.clone()),
-            (Some(_), Format::Html) => report::customer_selection(&fleet, &selected.patterns),
-            (Some(_), _) => None,
-        };
-        let selection = customer.as_ref().unwrap_or(&selected.selection);
+        let core = &self.core;
         let _guard = lock(&self.reading);
-        let mut report = report::build(self.core.data(), &fleet, request, selection)?;
-        report.add_unfinished_minutes(&self.core.unfinished_minutes(), selection);
-        Ok(if customer.is_some() { report.for_customer(&fleet, selection) } else { report })
+        let minutes = |_: &Report| core.unfinished_minutes();
+        Ok(selected.subject.report(core.data(), &core.fleet(), request, format, minutes)?)
     }
 }
 
@@ -537,14 +521,7 @@ impl View {
 pub struct Selected {
     /// The time zone of the report: the fleet's, or that of the only selected group.
     pub zone: Zone,
-    patterns: Vec<Pattern>,
-    selection: Selection,
-}
-
-impl Selected {
-    pub fn selection(&self) -> &Selection {
-        &self.selection
-    }
+    pub subject: Subject,
 }
 
 /// Removes what an overall status says about certificates and individual locations.

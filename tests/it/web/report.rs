@@ -72,9 +72,17 @@ fn a_groups_token_gets_its_own_report_and_the_public_gets_none() {
         assert_eq!(main(&page.body), printed);
     }
     get_with(http, "/report?since=1h&target=group:shop", &[OWNER]).has("t0").lacks("confidential");
-    for target in ["t1", "none"] {
-        get_with(http, &format!("/report?target={target}"), &[CUSTOMER]).status(403);
+    let unknown = get_with(http, "/report?target=none", &[CUSTOMER]);
+    unknown.status(403);
+    for target in ["t1", "agent:attic", "agent:none"] {
+        let answer = get_with(http, &format!("/report?target={target}"), &[CUSTOMER]);
+        assert_eq!((answer.status, &answer.body), (403, &unknown.body));
     }
+    get_with(http, "/report?since=1h&target=agent:attic", &[OWNER])
+        .has("<h1>attic</h1>")
+        .lacks(">t1");
+    get_with(http, "/report?target=agent:none", &[OWNER]).status(404);
+    get_with(http, "/api/v1/outages?target=agent:attic", &[OWNER]).status(400);
     for bad in ["month=13", "month=last&since=1h", "format=pdf", "unobserved=up", "outages=true"] {
         get_with(http, &format!("/report?{bad}"), &[OWNER]).status(400);
     }

@@ -13,6 +13,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SIGNIFICANT, SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::StateChange;
+use crate::manager::history::scope::Scope;
 use crate::manager::history::window::HistoryWindow;
 use crate::model::config::{MaintenancePeriod, Selection};
 use crate::model::maintenance::Span;
@@ -166,10 +167,26 @@ impl<'w> Accountant<'w> {
         for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, periods.clone(), None));
         }
+        let Scope { catalogue, window, .. } = &self.past.scope;
+        let margin = self.margin(target);
+        let undelivered = self.undelivered(target, existed);
+        if catalogue.predates_terms(window.until) {
+            // A period that ended under 0.3.0 keeps the causes that this release gave it.
+            let pending = widened(&undelivered, margin);
+            explanations.push(explanation(UnobservedCause::Pending, pending, None));
+        } else if catalogue.get(target).is_some_and(|known| !known.used_network_at(window.until)) {
+            // A heartbeat's state is unknown while it waits for a check-in, whatever happens next.
+            let always = Spans::new(vec![Span::ALL]);
+            explanations.push(explanation(
+                UnobservedCause::Uncheckable,
+                always,
+                Some(State::Unknown),
+            ));
+        }
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Lost, self.never_delivered(target, existed), None),
-            explanation(UnobservedCause::Pending, self.undelivered(target, existed), None),
+            explanation(UnobservedCause::Pending, self.with_gaps(target, undelivered), None),
             // During an outage of unknown cause at the agent's location, a running agent reports
             // inconclusive results because it suspects its own network. Attribute that unobserved
             // time to the agent's internet connection (`UnobservedCause::Line`).
@@ -182,7 +199,6 @@ impl<'w> Accountant<'w> {
         // Extend each outage at the agent's location by a margin. An outage leaves a gap in the
         // target's results that is longer than the outage itself, because the gap runs from the
         // last probe before it to the first probe after it.
-        let margin = self.margin(target);
         for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, widened(periods, margin), None));
         }
@@ -245,12 +261,32 @@ impl<'w> Accountant<'w> {
         Spans::new(assigned).without(&Spans::new(running))
     }
 
-    /// Returns the union of the `periods` of the target's agents, each widened by the target's margin
-    /// and limited to the time in which that agent was to probe it.
-    fn periods_of_agents(&self, target: &Name, periods: impl Fn(&Name) -> Vec<Span>) -> Spans {
+    /// Extends periods in which an agent's records are missing to the gaps that they leave in the
+    /// target's results, which last until its next probe. Time that has a result, or that belongs to
+    /// another gap, keeps its own cause.
+    fn with_gaps(&self, target: &Name, mut missing: Spans) -> Spans {
+        if missing.is_empty() {
+            return missing;
+        }
+        let states = [State::Up, State::Slow, State::Down, State::Unreachable, State::Unknown];
+        // A timeline is also unknown before its first result.
+        let changes = self.changes(target, None);
+        let first = changes.iter().take_while(|(_, state)| *state == State::Unknown).count();
+        let with_results = periods_in(&changes[first..], &states);
+        let mut gaps = Vec::from(Spans::new(vec![Span::ALL]).without(&with_results));
+        gaps.retain(|gap| missing.within(*gap).next().is_some());
+        for span in widened(&missing, self.margin(target)).intersection(&Spans::new(gaps)).iter() {
+            missing.insert(span);
+        }
+        missing
+    }
+
+    /// Returns the gaps that the `missing` records of each agent leave in the target's results, while
+    /// that agent was to probe it.
+    fn periods_of_agents(&self, target: &Name, missing: impl Fn(&Name) -> Vec<Span>) -> Spans {
         let mut union = Vec::new();
         for agent in self.past.agents_of(target) {
-            let periods = widened(&Spans::new(periods(agent)), self.margin(target));
+            let periods = self.with_gaps(target, Spans::new(missing(agent)));
             if !periods.is_empty() {
                 union.extend(periods.intersection(&self.past.expected_from(target, agent)).iter());
             }
@@ -282,36 +318,30 @@ impl<'w> Accountant<'w> {
         })
     }
 
-    /// Returns whether the target is unobserved during some of `periods` because results were lost.
-    pub fn has_lost_results(&self, target: &TargetReport, periods: &Spans) -> bool {
+    /// Returns for how long the target is unobserved within `periods` because results were lost, or
+    /// zero if that is too short to mention.
+    pub fn lost_ms(&self, target: &TargetReport, periods: &Spans) -> u64 {
+        use UnobservedCause::{Dependency, Paused, Uncheckable};
+
         let label = &target.label;
-        let unobserved = Spans::new(target.ledger.unobserved().map(|(span, _)| span).collect());
-        let unobserved = unobserved.intersection(periods);
-        if unobserved.is_empty() {
-            return false;
+        let unobserved = target.ledger.unobserved();
+        let unexplained =
+            unobserved.filter(|(_, cause)| !matches!(cause, Dependency | Paused | Uncheckable));
+        let unexplained = Spans::new(unexplained.map(|(span, _)| span).collect());
+        if unexplained.is_empty() {
+            return 0;
         }
-        let lost = self.periods_of_agents(label, |agent| {
-            let mut lost = self.past.lost_records(agent);
-            lost.retain(|span| !self.is_power_cut(agent, *span));
-            lost
-        });
+        let mut lost = Vec::from(self.never_delivered(label, &target.existed));
+        let dropped = |agent: &Name| dropped_records(self.past, agent, &self.sites[agent]);
+        lost.extend(self.periods_of_agents(label, dropped).iter());
         // Deleted records are no loss where the saved timeline stands in for them.
         let saved = Spans::new(self.past.saved.saved_period(label).into_iter().collect());
         let deleted =
             self.periods_of_agents(label, |agent| Vec::from_iter(self.past.deleted_records(agent)));
-        [lost, deleted.without(&saved), self.never_delivered(label, &target.existed)]
-            .iter()
-            .any(|lost| lost.intersection(&unobserved).total_ms() >= LISTED_MIN_MS)
-    }
+        lost.extend(deleted.without(&saved).iter());
 
-    /// Returns whether the agent's records in `lost` are just the last few before its host went off,
-    /// which it had no time to sync.
-    fn is_power_cut(&self, agent: &Name, lost: Span) -> bool {
-        self.sites[agent].outages.iter().any(|outage| {
-            outage.cause == SiteCause::Host
-                && lost.contains(outage.from)
-                && outage.from.since(lost.from) <= SIGNIFICANT
-        })
+        let ms = Spans::new(lost).intersection(&unexplained).intersection(periods).total_ms();
+        if ms < LISTED_MIN_MS { 0 } else { ms }
     }
 
     /// Returns the period for which the target's results are incomplete, because at least one of
@@ -319,7 +349,7 @@ impl<'w> Accountant<'w> {
     fn undelivered(&self, target: &Name, existed: &Spans) -> Spans {
         let pending = self.pending_agents(target, existed);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
-        let period = from.map(|from| Span { from: from.before(self.margin(target)), ..Span::ALL });
+        let period = from.map(|from| Span { from, ..Span::ALL });
         Spans::new(period.into_iter().collect())
     }
 
@@ -417,6 +447,24 @@ impl<'w> Accountant<'w> {
         }
         outages
     }
+}
+
+/// Returns the periods whose records `agent` lost, apart from the last few before its host went off,
+/// which it had no time to sync.
+pub(super) fn dropped_records(
+    history: &HistoryWindow<ProbeCounts>,
+    agent: &Name,
+    site: &SiteTimeline,
+) -> Vec<Span> {
+    let mut dropped = history.lost_records(agent);
+    dropped.retain(|lost| {
+        !site.outages.iter().any(|outage| {
+            outage.cause == SiteCause::Host
+                && lost.contains(outage.from)
+                && outage.from.since(lost.from) <= SIGNIFICANT
+        })
+    });
+    dropped
 }
 
 /// Returns the part of each maintenance period that the report should list. The `periods` must be

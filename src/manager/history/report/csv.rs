@@ -46,6 +46,18 @@ const OUTAGE_COLUMNS: &[&str] = &[
     "until",
     "group",
 ];
+const INCIDENT_COLUMNS: &[&str] = &[
+    "site",
+    "from_local",
+    "until_local",
+    "zone",
+    "duration_ms",
+    "cause",
+    "description",
+    "path",
+    "from",
+    "until",
+];
 /// The byte order mark, without which Excel reads the file in a legacy encoding. It is omitted from
 /// plain ASCII files, because some other programs treat it as text.
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -59,8 +71,11 @@ impl Report {
         self.csv("targets", TARGET_COLUMNS)
     }
 
-    /// Formats the report with one row per outage, newest first.
+    /// Formats the report with one row per outage or, for a provider, per incident, newest first.
     pub(crate) fn outages_csv(&self) -> String {
+        if self.is_for_provider() {
+            return self.csv("incidents", INCIDENT_COLUMNS);
+        }
         self.csv("outages", OUTAGE_COLUMNS)
     }
 

@@ -5,7 +5,8 @@
 
 use std::collections::HashMap;
 
-use super::{Report, TargetReport};
+use super::wording::sender_lines;
+use super::{Audience, Report, TargetReport};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::window::Outage;
 use crate::model::config::{Fleet, Selection};
@@ -13,20 +14,9 @@ use crate::model::maintenance::{Pattern, Span};
 use crate::model::wording::Reason;
 use crate::model::{Failure, Name};
 
-/// Who reads a report.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Audience {
-    Operator,
-    /// `sender` and `note` are the title and the note of the operator's status page.
-    Customer {
-        sender: Option<String>,
-        note: String,
-    },
-}
-
 /// Returns what a customer's document for `patterns` covers, or `None` if they select neither
 /// groups nor targets of a single group.
-pub(crate) fn customer_selection(fleet: &Fleet, patterns: &[Pattern]) -> Option<Selection> {
+pub(super) fn customer_selection(fleet: &Fleet, patterns: &[Pattern]) -> Option<Selection> {
     if !patterns.is_empty() && patterns.iter().all(Pattern::is_group) {
         return Some(fleet.select(patterns));
     }
@@ -39,8 +29,8 @@ impl Report {
     /// Removes comments, addresses, text from servers, certificates, and all sites but the
     /// customer's own. `selection` is the one that the report was built for.
     ///
-    /// Every field is listed, so that a new one can't be passed on by accident.
-    pub(crate) fn for_customer(mut self, fleet: &Fleet, selection: &Selection) -> Report {
+    /// Only the fields that are listed here are passed on.
+    pub(super) fn for_customer(mut self, fleet: &Fleet, selection: &Selection) -> Report {
         let catalogue = fleet.catalogue();
         let period = Span { from: self.since, until: self.until };
 
@@ -72,13 +62,8 @@ impl Report {
         });
 
         Report {
-            request: self.request,
-            audience: Audience::Customer {
-                sender: fleet.page.title.clone(),
-                note: fleet.page.note.clone(),
-            },
-            since: self.since,
-            until: self.until,
+            audience: Audience::Customer,
+            sender: sender_lines(fleet),
             targets: self.targets,
             titles: self.titles,
             groups: self.groups,
@@ -86,12 +71,12 @@ impl Report {
             tags: self.tags,
             outages: self.outages,
             sites: self.sites.into_iter().map(SiteReport::without_addresses).collect(),
-            deleted: Vec::new(),
-            partial_outages: Vec::new(),
             maintenance: self.maintenance,
             revisions: self.revisions,
             predates_upgrade: self.predates_upgrade,
-            pending: Vec::new(),
+            is_pending: self.is_pending,
+            has_lost_results: self.has_lost_results,
+            ..Report::empty(self.request)
         }
     }
 }

@@ -42,16 +42,12 @@ pub(super) fn revisions(
 impl Report {
     /// Returns whether the period is over and no more results are expected for it.
     pub(crate) fn is_final(&self) -> bool {
-        !self.rows().any(|row| row.part.is_pending) && !self.request.is_month_open()
-    }
-
-    pub(crate) fn has_lost_results(&self) -> bool {
-        self.rows().any(|row| row.part.has_lost_results)
+        !self.is_pending && !self.request.is_month_open()
     }
 
     /// Returns one or two sentences that say whether the report is final or, if not, why.
     pub(crate) fn describe_finality(&self) -> String {
-        let lost = if self.has_lost_results() { " Some results were lost." } else { "" };
+        let lost = if self.has_lost_results { " Some results were lost." } else { "" };
         if self.request.is_rolling() {
             // The latest results are always on their way, so name only the agents that are behind.
             let expected = Some(self.until.before(STORED_WITHIN));
@@ -68,13 +64,13 @@ impl Report {
         }
         if let Some(agents) = self.list_pending(self.pending.iter()) {
             reasons.push(format!("results are still to be delivered by {agents}"));
-        } else if self.rows().any(|row| row.part.is_pending) {
+        } else if self.is_pending {
             reasons.push("some results are still to be delivered".to_string());
         }
         if !reasons.is_empty() {
             return format!("Not final: {}.{lost}", reasons.join(", and "));
         }
-        if self.has_lost_results() {
+        if self.has_lost_results {
             return "Incomplete: some results for this period were lost.".to_string();
         }
         "Final: all results for this period have been delivered.".to_string()

@@ -1,51 +1,41 @@
 //! Decides whether targets and groups met their uptime goals.
 
-use super::Report;
-use super::ledger::LISTED_MIN_MS;
-use super::part::Row;
+use super::part::{Row, TargetPart};
+use super::{Report, UnobservedRule};
+use crate::base::keyword::words;
 use crate::model::stats::Ratio;
 use crate::model::{Goal, Name};
 
 const MILLION: u128 = 1_000_000;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Met,
-    Missed,
-    /// Results are pending or lost, or the target was never observed.
-    Undecided,
+words! {
+    pub enum Verdict {
+        Met = "met",
+        Missed = "missed",
+        /// Results are pending, lost ones could change the verdict, or the target was never observed.
+        Undecided = "undecided",
+    }
 }
 
 impl Verdict {
     /// Returns the verdict on a set of targets, which meets its goal only if each of them does.
     pub fn of_all(verdicts: impl IntoIterator<Item = Verdict>) -> Option<Verdict> {
         verdicts.into_iter().reduce(|a, b| match (a, b) {
-            (Verdict::Undecided, _) | (_, Verdict::Undecided) => Verdict::Undecided,
+            (Verdict::Missed, _) | (_, Verdict::Missed) => Verdict::Missed,
             (Verdict::Met, Verdict::Met) => Verdict::Met,
-            _ => Verdict::Missed,
+            _ => Verdict::Undecided,
         })
     }
 
     pub fn is_met(self) -> Option<bool> {
         (self != Verdict::Undecided).then_some(self == Verdict::Met)
     }
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Verdict::Met => "met",
-            Verdict::Missed => "missed",
-            Verdict::Undecided => "undecided",
-        }
-    }
 }
 
 /// How one target did against its goal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Assessment {
-    pub goal: Goal,
     pub verdict: Verdict,
-    /// The time that counts against the goal. It includes unobserved time if the request says so.
-    pub down_ms: u64,
     /// The most downtime that would meet the goal.
     pub allowed_ms: u64,
 }
@@ -57,22 +47,37 @@ impl Assessment {
         let allowed_ms = allowed as u64;
         let down_ms = counted_ms - up_ms;
         let verdict = if down_ms <= allowed_ms { Verdict::Met } else { Verdict::Missed };
-        Assessment { goal, verdict, down_ms, allowed_ms }
+        Assessment { verdict, allowed_ms }
     }
 }
 
 impl Report {
     /// Returns `None` if the row has no goal.
     pub(super) fn assess(&self, row: Row<'_>) -> Option<Assessment> {
-        let stats = &row.part.stats;
-        let uptime = self.uptime_of(stats);
-        let mut assessment = Assessment::new(row.part.goal?, uptime);
-        let is_unobserved = uptime.1 == 0 && stats.time.unobserved_ms >= LISTED_MIN_MS;
-        let is_incomplete = row.part.is_pending || row.part.has_lost_results;
-        if is_unobserved || is_incomplete || self.request.is_month_open() {
+        let TargetPart { ref stats, goal, lost_ms, is_pending, .. } = *row.part;
+        let goal = goal?;
+        let Ratio(up_ms, counted_ms) = self.uptime_of(stats);
+        let mut assessment = Assessment::new(goal, Ratio(up_ms, counted_ms));
+
+        // The target may have been up for all of the lost time, or down for all of it.
+        let total_ms = match self.request.unobserved {
+            UnobservedRule::Ignore => counted_ms + lost_ms,
+            UnobservedRule::Down => counted_ms,
+        };
+        let best = Assessment::new(goal, Ratio(up_ms + lost_ms, total_ms));
+        let worst = Assessment::new(goal, Ratio(up_ms, total_ms));
+        let is_unobserved = counted_ms == 0 && stats.listed_unobserved_ms() > 0;
+        let is_open = is_pending || self.request.is_month_open();
+        if best.verdict != worst.verdict || is_unobserved || is_open {
             assessment.verdict = Verdict::Undecided;
         }
         Some(assessment)
+    }
+
+    /// Returns whether the row's group has a goal that doesn't apply to the row.
+    pub(super) fn is_exempt(&self, row: Row<'_>) -> bool {
+        let group = row.part.group.as_ref();
+        row.part.goal.is_none() && group.is_some_and(|group| self.group_goals.contains_key(group))
     }
 
     /// Returns a group's goal and its verdict, or `None` if it has no goal. The verdict is missing
@@ -84,7 +89,7 @@ impl Report {
     }
 }
 
-/// Formats an uptime as a percentage without the sign. It is truncated, and has as many decimals as
+/// Formats a share of time as a percentage without the sign. It is truncated, and has as many decimals as
 /// `goal` but at least two, so that it is below the goal only if the goal was missed.
 pub(super) fn uptime_digits(Ratio(up_ms, total_ms): Ratio, goal: Option<Goal>) -> Option<String> {
     let goal = goal.map(|goal| goal.to_string()).unwrap_or_default();
@@ -113,7 +118,7 @@ mod tests {
         ] {
             let goal: Goal = goal.parse().unwrap();
             let uptime = Ratio(MONTH_MS - down_ms, MONTH_MS);
-            let expected = Assessment { goal, verdict, down_ms, allowed_ms };
+            let expected = Assessment { verdict, allowed_ms };
             assert_eq!(Assessment::new(goal, uptime), expected);
             assert_eq!(uptime_digits(uptime, Some(goal)).unwrap(), shown);
         }
@@ -125,7 +130,8 @@ mod tests {
             (&[][..], None),
             (&[Met, Met], Some(Met)),
             (&[Met, Missed, Met], Some(Missed)),
-            (&[Missed, Undecided, Met], Some(Undecided)),
+            (&[Met, Undecided], Some(Undecided)),
+            (&[Undecided, Missed, Met], Some(Missed)),
         ] {
             assert_eq!(Verdict::of_all(verdicts.iter().copied()), expected);
         }

@@ -6,10 +6,12 @@ use super::part::{OutagePart, Row};
 use super::wording::span_ms;
 use super::{Report, ReportStats, TargetReport};
 use crate::base::json::{Object, document};
+use crate::manager::history::site_incidents::IncidentKind;
+use crate::manager::history::sites::SiteReport;
 use crate::manager::history::window::Outage;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::{Goal, Name, Wall};
+use crate::model::{Goal, Name, Wall, millis};
 
 impl Report {
     /// Formats the report as a JSON document. The CSV formats are derived from this document.
@@ -29,6 +31,9 @@ impl Report {
                 let quality = site.quality.unwrap_or_default();
                 o.field("unconfirmed", &quality.is_unconfirmed().then_some(true));
             });
+            if self.is_for_provider() {
+                self.write_line_details(o, &self.sites[0]);
+            }
             self.write_lists(o);
 
             o.str("zone", self.request.zone.name())
@@ -36,7 +41,7 @@ impl Report {
                 .field("customer", &self.request.customer)
                 .field("unobserved_rule", &self.request.unobserved)
                 .field("final", &self.is_final())
-                .field("lost_results", &self.has_lost_results());
+                .field("lost_results", &self.has_lost_results);
             o.objects("revisions", &self.revisions, |o, revision| {
                 o.field("at", &revision.at).str("text", &self.describe_revision(revision));
             });
@@ -59,6 +64,33 @@ impl Report {
             o.field("target", target);
             write_span(o, span);
             o.field("cause", &cause);
+        });
+    }
+
+    /// Writes what only the provider's report has: the site's note, its addresses, and all its
+    /// incidents in one list, newest first.
+    fn write_line_details(&self, o: &mut Object<'_>, site: &SiteReport) {
+        o.or_null("note", site.note.clone());
+        o.objects("addresses", site.address_changes(), |o, change| {
+            o.field("from", &change.at)
+                .or_null("public_address", change.public)
+                .or_null("provider", change.provider);
+        });
+        o.objects("incidents", site.incidents(self.until).iter().rev(), |o, incident| {
+            let cause = match incident.kind {
+                IncidentKind::Outage(outage) => outage.cause.as_str(),
+                IncidentKind::Degraded(_) => "degraded",
+                IncidentKind::Backup => "backup",
+            };
+            o.field("site", &site.name)
+                .field("from", &incident.from)
+                .or_null("until", incident.until)
+                .u64("duration_ms", millis(incident.length))
+                .str("cause", cause)
+                .str("description", &incident.describe())
+                .or_null("path", incident.describe_path())
+                .str("zone", self.request.zone.name());
+            self.write_local_times(o, incident.from, incident.until);
         });
     }
 

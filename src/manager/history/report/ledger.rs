@@ -29,6 +29,7 @@ words! {
         /// The agent's LAN or internet connection was down.
         Line = "line",
         Host = "host",
+        /// The agent was stopped, or had not joined yet.
         Agent = "agent",
         Dependency = "dependency",
         /// The agent was running, but its probes could not determine the target's state.
@@ -45,12 +46,13 @@ words! {
 }
 
 impl UnobservedCause {
+    /// Describes the cause in words that a customer understands too.
     pub(super) fn description(self) -> &'static str {
         match self {
-            UnobservedCause::Line => "line or LAN down",
-            UnobservedCause::Host => "host off",
-            UnobservedCause::Agent => "agent stopped",
-            UnobservedCause::Dependency => "behind a failed dependency",
+            UnobservedCause::Line => "line or local network down",
+            UnobservedCause::Host => "monitoring device off",
+            UnobservedCause::Agent => "monitoring not running",
+            UnobservedCause::Dependency => "something that it depends on was down",
             UnobservedCause::Uncheckable => "not checkable",
             UnobservedCause::History => "history no longer kept",
             UnobservedCause::Pending => "results not delivered yet",
@@ -137,12 +139,6 @@ impl Ledger {
             }
         }
         ledger
-    }
-
-    /// Returns the start of the first period (of uptime, downtime, excluded or unobserved time), or
-    /// `None` if there are no periods.
-    pub fn start(&self) -> Option<Wall> {
-        self.0.first().map(|(span, _)| span.from)
     }
 
     /// Returns how much time within `period` the target spent up, down, excluded from uptime, and

@@ -4,10 +4,10 @@
 //! A report covers the targets that existed during its window. Each is listed under the group that
 //! it belonged to at the time.
 //!
-//! A target's probe statistics are summed over all its agents. They cover only the part of the
-//! window in which an agent was scheduled to probe the target. `observed` is the share of that time
-//! in which the target's state was known. Gaps without results lower `observed`, but affect nothing
-//! else. Outages come from the target's timeline, as they do in the live view.
+//! A target's probe statistics are summed over all its agents. `observed` is the share of its time,
+//! apart from excluded maintenance, in which its state was known. Gaps without results lower
+//! `observed`, but affect nothing else. Outages come from the target's timeline, as they do in the
+//! live view.
 //!
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
@@ -20,8 +20,11 @@ mod goal;
 mod html;
 mod json;
 mod ledger;
+mod lists;
 mod part;
+mod provider;
 mod request;
+mod subject;
 mod text;
 mod wording;
 
@@ -31,13 +34,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::account::{Accountant, MaintenanceEntry, PartialOutage, PendingAgent, merge_maintenance};
-use self::customer::Audience;
 use self::finality::Revision;
 use self::ledger::{Ledger, TimeTotals};
 use self::part::TargetPart;
 use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
-use crate::manager::evaluate::site::SiteContext;
 use crate::manager::history::scope::Scope;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
@@ -47,20 +48,32 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans};
 use crate::model::{Certificate, Goal, Name, Wall};
 
-pub(crate) use customer::customer_selection;
 pub(crate) use html::STYLE;
+pub(crate) use provider::site_history;
 pub(crate) use request::{Format, ReportRequest, UnobservedRule};
+pub(crate) use subject::Subject;
 
 /// The default length of a report's window.
 pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
+/// A target that is removed this soon after it was added was probably a mistake or a trial.
+const SHORT_LIFE: Duration = Duration::from_secs(3600);
+
+/// Who reads a report.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Audience {
+    #[default]
+    Operator,
+    Customer,
+    /// The internet provider of the report's only site.
+    Provider,
+}
 
 /// The statistics of one target as seen by one agent, or a total over several agents or targets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReportStats {
     pub counted: ProbeCounts,
     pub uptime: Uptime,
-    /// The total time during which probing was scheduled, not counting maintenance that is excluded
-    /// from uptime.
+    /// The time for which results were expected, which is the up, down and unobserved time.
     pub scheduled_ms: u64,
     /// The total time for which the targets existed, split into up, down, excluded and unobserved
     /// time. All of these are zero in per-agent statistics.
@@ -117,10 +130,6 @@ impl ProbeCounts {
         self.latencies.count() + self.untimed
     }
 
-    fn failed(&self) -> Ratio {
-        Ratio(self.probes - self.succeeded(), self.probes)
-    }
-
     /// Returns the 50th, 95th and 99th percentiles and the maximum latency, in microseconds.
     fn quantiles(&self) -> [Option<u64>; 4] {
         [0.50, 0.95, 0.99, 1.0].map(|quantile| self.latencies.quantile(quantile))
@@ -128,8 +137,7 @@ impl ProbeCounts {
 }
 
 impl ReportStats {
-    /// Returns the time in which the target's state was known, as a fraction of the time in which
-    /// it was scheduled to be probed.
+    /// Returns the share of the up, down and unobserved time in which the state was known.
     fn observed(&self) -> Ratio {
         Ratio(self.uptime.known_ms, self.scheduled_ms)
     }
@@ -153,6 +161,8 @@ pub struct TargetReport {
     pub(crate) label: Name,
     /// Whether the target has been removed from the fleet.
     pub(crate) removed: bool,
+    /// Whether it was removed within [`SHORT_LIFE`] of being added.
+    is_short_lived: bool,
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.
     pub(crate) existed: Spans,
@@ -171,10 +181,12 @@ pub struct TargetReport {
     parts: Vec<TargetPart>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
     pub(crate) request: ReportRequest,
     audience: Audience,
+    /// The lines that introduce the sender, unless the report is for the operator.
+    sender: Vec<String>,
     pub since: Wall,
     pub until: Wall,
     /// The targets in fleet file order, followed by the removed ones.
@@ -206,6 +218,9 @@ pub struct Report {
     /// The agents that may still deliver results, sorted by name. Agents that are hidden from the
     /// report's reader are omitted.
     pending: Vec<PendingAgent>,
+    /// Whether any agent, even a hidden one, may still deliver results.
+    is_pending: bool,
+    pub(crate) has_lost_results: bool,
 }
 
 /// Builds the whole fleet's report for `since..until`, as of `until`.
@@ -237,7 +252,8 @@ pub(crate) fn build(
         targets.extend(target_report(&history, &accountant, catalogue_target, selection));
     }
     make_names_unique(&mut targets);
-    let groups = totals_by_group(&targets);
+    let parts = || targets.iter().flat_map(|target| &target.parts);
+    let groups = totals(parts().filter_map(|part| Some((part.group.as_ref()?, &part.stats))));
     let mut group_goals = BTreeMap::new();
     for (group, _) in groups.iter().filter(|(group, _)| selection.has_group(group)) {
         if let Some(goal) = catalogue.group_goal(group, window.from) {
@@ -264,15 +280,14 @@ pub(crate) fn build(
     let mut pending = accountant.all_pending_agents(&targets);
     pending.retain(|agent| selection.has_agent(&agent.name) || agents.contains(&agent.name));
     let maintenance = targets.iter().flat_map(|target| accountant.maintenance(target));
+    let tagged = targets.iter().flat_map(|target| target.tags.iter().map(|tag| (tag, &target.all)));
     Ok(Report {
-        request,
-        audience: Audience::Operator,
-        since: window.from,
-        until: window.until,
+        is_pending: parts().any(|part| part.is_pending),
+        has_lost_results: parts().any(|part| part.lost_ms > 0),
         titles: titles(&targets, catalogue),
         groups,
         group_goals,
-        tags: totals_by_tag(&targets),
+        tags: totals(tagged),
         outages: list_outages(&history, &targets, selection),
         sites,
         deleted,
@@ -282,21 +297,24 @@ pub(crate) fn build(
         predates_upgrade: catalogue.predates_terms(window.until),
         pending,
         targets,
+        ..Report::empty(request)
     })
 }
 
 impl Report {
+    /// Returns a report for the operator that has nothing in it.
+    fn empty(request: ReportRequest) -> Report {
+        let Span { from: since, until } = request.period;
+        Report { request, since, until, ..Report::default() }
+    }
+
     /// Returns the uptime in `stats`. Unobserved time is either ignored or counted as downtime, as
     /// the request specifies.
     fn uptime_of(&self, stats: &ReportStats) -> Ratio {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
-            // Divide the uptime by all of the time, observed or not. Statistics for a single agent
-            // don't track unobserved time, so use its scheduled probing time instead.
-            UnobservedRule::Down => {
-                Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
-            }
+            UnobservedRule::Down => Ratio(up_ms, stats.scheduled_ms),
         }
     }
 
@@ -312,28 +330,6 @@ impl Report {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
     }
-}
-
-/// Returns the history of one agent's site in `window`, which ends now, without reading the records
-/// of other sites. `connections` has what the running manager has observed of each agent.
-pub(crate) fn site_history(
-    data: &Path,
-    fleet: &Arc<Fleet>,
-    agent: &Name,
-    window: Span,
-    connections: Vec<(Name, SiteContext)>,
-) -> Result<SiteReport> {
-    let now = window.until;
-    // The built-in agent shows whether a disconnection was the fault of the manager's own line.
-    let built_in =
-        fleet.agents.iter().filter(|agent| agent.is_built_in()).map(|agent| agent.name.clone());
-    let agents = Some(built_in.chain([agent.clone()]).collect());
-    let scope = Scope { agents, ..Scope::new(window, fleet, usize::MAX)? };
-    let mut history: HistoryWindow<ProbeCounts> =
-        HistoryWindow::read(data, fleet, scope, now, |_, _, _, _| {})?;
-    history.update_timelines(now);
-    history.connections.extend(connections);
-    Ok(history.site_report(agent, window, &Selection::default(), now))
 }
 
 /// Returns the outages in `since..until`, newest first.
@@ -385,6 +381,7 @@ fn target_report(
         name: name.clone(),
         label: label.clone(),
         removed: !target.is_listed(),
+        is_short_lived: target.removed().is_some_and(|at| at.since(target.added()) <= SHORT_LIFE),
         ledger: accountant.ledger(label, &existed),
         existed,
         group: group.cloned(),
@@ -404,10 +401,15 @@ fn statistics(
     target: &Name,
     selection: &Selection,
 ) -> (ReportStats, Vec<(Name, ReportStats)>) {
-    let mut overall = availability(history, target, None, selection);
+    let availability = |agent| ReportStats {
+        uptime: history.uptime(target, agent, history.scope.window, selection),
+        scheduled_ms: history.scheduled_ms(target, agent, selection),
+        ..ReportStats::default()
+    };
+    let mut overall = availability(None);
     let mut agents = Vec::new();
     for agent in history.agents_of(target) {
-        let mut agent_stats = availability(history, target, Some(agent), selection);
+        let mut agent_stats = availability(Some(agent));
         agent_stats.uptime.outages = history.measured_outages(target, agent, selection);
         for counts in history.counts(target, agent, selection) {
             agent_stats.counted.merge(counts);
@@ -426,21 +428,6 @@ fn statistics(
         overall.heartbeat_polls = overall.counted.probes;
     }
     (overall, agents)
-}
-
-/// Returns a target's statistics as seen by `agent`, or by all agents if `agent` is `None`. Only
-/// `uptime` and `scheduled_ms` are filled in.
-fn availability(
-    history: &HistoryWindow<ProbeCounts>,
-    target: &Name,
-    agent: Option<&Name>,
-    selection: &Selection,
-) -> ReportStats {
-    ReportStats {
-        uptime: history.uptime(target, agent, history.scope.window, selection),
-        scheduled_ms: history.scheduled_ms(target, agent, selection),
-        ..ReportStats::default()
-    }
 }
 
 /// Returns the titles of `targets` by name. A title that several of them share is followed by the
@@ -505,24 +492,11 @@ fn list_outages(
     outages
 }
 
-/// Sums the statistics of the targets' parts by group, sorted by group.
-fn totals_by_group(targets: &[TargetReport]) -> Vec<(Name, ReportStats)> {
+/// Sums the statistics of each group or tag, sorted by its name.
+fn totals<'r>(all: impl Iterator<Item = (&'r Name, &'r ReportStats)>) -> Vec<(Name, ReportStats)> {
     let mut sums: BTreeMap<Name, ReportStats> = BTreeMap::new();
-    for part in targets.iter().flat_map(|target| &target.parts) {
-        if let Some(group) = &part.group {
-            sums.entry(group.clone()).or_default().merge(&part.stats);
-        }
-    }
-    sums.into_iter().collect()
-}
-
-/// Sums the statistics of the targets by tag, sorted by tag.
-fn totals_by_tag(targets: &[TargetReport]) -> Vec<(Name, ReportStats)> {
-    let mut sums: BTreeMap<Name, ReportStats> = BTreeMap::new();
-    for target in targets {
-        for tag in &target.tags {
-            sums.entry(tag.clone()).or_default().merge(&target.all);
-        }
+    for (name, stats) in all {
+        sums.entry(name.clone()).or_default().merge(stats);
     }
     sums.into_iter().collect()
 }

@@ -23,7 +23,8 @@ pub(super) struct TargetPart {
     pub goal: Option<Goal>,
     /// Whether an agent may still deliver results for this part.
     pub is_pending: bool,
-    pub has_lost_results: bool,
+    /// The part of the unobserved time whose results are lost for good.
+    pub lost_ms: u64,
 }
 
 /// A part together with its target: one row of a table.
@@ -74,7 +75,7 @@ pub(super) fn split(
         };
         parts.push(TargetPart {
             is_pending: !accountant.pending_agents(&target.label, &existed).is_empty(),
-            has_lost_results: accountant.has_lost_results(target, &existed),
+            lost_ms: accountant.lost_ms(target, &existed),
             group: group.cloned(),
             tags: known.tags_in(group, window.until.max(catalogue.started())).to_vec(),
             existed,

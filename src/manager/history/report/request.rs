@@ -1,6 +1,6 @@
 //! The parameters of a report: its period, time zone, uptime rules and format.
 
-use super::Report;
+use super::{Audience, Report};
 use crate::base::html::Html;
 use crate::base::keyword::words;
 use crate::base::time_zone::{Month, Zone};
@@ -20,14 +20,16 @@ words! {
 
 words! {
     /// How unobserved time counts towards the uptime.
+    #[derive(Default)]
     pub enum UnobservedRule {
+        #[default]
         Ignore = "ignore",
         Down = "down",
     }
 }
 
 /// The parameters of a report, apart from the targets that it covers.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ReportRequest {
     /// The period, which ends no later than `now`.
     pub period: Span,
@@ -45,8 +47,7 @@ pub(crate) struct ReportRequest {
 impl ReportRequest {
     /// Creates a request for `period`, without a customer.
     pub fn new(period: Span, now: Wall, zone: Zone) -> ReportRequest {
-        let unobserved = UnobservedRule::Ignore;
-        ReportRequest { period, month: None, now, zone, customer: None, unobserved }
+        ReportRequest { period, now, zone, ..ReportRequest::default() }
     }
 
     /// Creates a request for the month that `text` names: `2026-11`, `this`, or `last` for the latest
@@ -170,11 +171,18 @@ impl Report {
         }
     }
 
-    /// Formats the report in the given `format`. The CSV format has one row per target.
+    /// Returns whether the report is on one site, and has no targets.
+    pub(crate) fn is_for_provider(&self) -> bool {
+        self.audience == Audience::Provider
+    }
+
+    /// Formats the report in the given `format`. The CSV format has one row per target, or per
+    /// incident of the provider's site.
     pub(crate) fn render(&self, format: Format) -> String {
         match format {
             Format::Text => self.text(),
             Format::Json => self.json(),
+            Format::Csv if self.is_for_provider() => self.outages_csv(),
             Format::Csv => self.targets_csv(),
             Format::Html => self.html(Html::default()),
         }

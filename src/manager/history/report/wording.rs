@@ -1,35 +1,26 @@
-//! The sentences and lists that are shared by the text and HTML reports.
+//! The sentences that are shared by the text and HTML reports.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use super::account::MaintenanceEntry;
-use super::customer::Audience;
 use super::ledger::{LISTED_MIN_MS, UnobservedCause};
 use super::part::Row;
 use super::{Report, ReportStats, TargetReport, UnobservedRule};
 use crate::base::text::format_list;
 use crate::base::time_zone::LocalTime;
-use crate::base::units::{format_count, format_duration, pluralize};
-use crate::manager::display::line::describe_quality;
-use crate::manager::display::locations::strip_connect_prefix;
+use crate::base::units::{format_count, pluralize};
+use crate::manager::display::line::{describe_loss, describe_quality};
 use crate::manager::history::sites::SiteReport;
+use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
-use crate::model::stats::{Ratio, Spans};
-use crate::model::{Failure, Name, Wall};
+use crate::model::stats::Spans;
+use crate::model::{Name, Wall};
 
 /// Maximum number of targets listed by name in one table row.
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of different periods that the note on partial coverage lists.
 const COVERAGES_LISTED_MAX: usize = 10;
-
-/// A period in which targets of one group were unobserved for the same reason.
-pub(super) struct UnobservedPeriod<'r> {
-    /// The period in which at least one of the targets was unobserved.
-    pub span: Span,
-    pub cause: UnobservedCause,
-    pub targets: BTreeSet<&'r str>,
-}
+/// The footnote mark for a figure that was changed by a retroactive maintenance window.
+pub(super) const LATE_MARK: &str = "†";
 
 impl Report {
     pub(super) fn local(&self, at: Wall) -> LocalTime<'_> {
@@ -51,13 +42,6 @@ impl Report {
         }
     }
 
-    /// Returns the sender's name and note, or nothing if the report is for the operator.
-    pub(super) fn sender_lines(&self) -> Vec<String> {
-        let Audience::Customer { sender, note } = &self.audience else { return Vec::new() };
-        let from = sender.as_ref().map(|sender| format!("From {sender}"));
-        from.into_iter().chain((!note.is_empty()).then(|| note.clone())).collect()
-    }
-
     /// Describes the report's exact period, including its time zone.
     pub(super) fn describe_period(&self) -> String {
         let period = format!("{} to {}", self.local(self.since), self.local(self.until));
@@ -67,11 +51,13 @@ impl Report {
         }
     }
 
-    /// Returns the labelled facts that introduce the list of a site's incidents. They are meant to
-    /// be understood by the site's internet provider, without the rest of the report.
+    /// Returns the labelled facts that introduce the list of a site's incidents.
     pub(super) fn site_facts(&self, site: &SiteReport) -> Vec<(&'static str, String)> {
-        let mut facts = vec![("Period", self.describe_period())];
-        facts.extend(site.note.clone().map(|note| ("Note", note)));
+        let mut facts = Vec::from_iter(site.note.clone().map(|note| ("Note", note)));
+        let late_start = site
+            .since
+            .filter(|at| *at > self.since && site.outages.iter().all(|of| of.from >= *at));
+        facts.extend(late_start.map(|since| ("Measured since", self.local(since).to_string())));
         if let [only] = site.address_changes()[..] {
             facts.extend(only.public.map(|address| ("Public address", address.to_string())));
             facts.extend(only.provider.map(|address| ("Provider's router", address.to_string())));
@@ -82,10 +68,18 @@ impl Report {
         facts
     }
 
+    /// Formats a site's packet loss as its page does, or returns `None` if it is unknown.
+    pub(super) fn describe_site_loss(&self, site: &SiteReport) -> Option<String> {
+        match &site.quality {
+            Some(quality) => describe_loss(quality),
+            None => self.loss_at(&site.name).short_percent(),
+        }
+    }
+
     /// Returns the caveats that apply to the report's statistics, as unescaped sentences.
     pub(super) fn caveats(&self) -> Vec<String> {
         let mut caveats = self.describe_revisions();
-        if self.request.unobserved == UnobservedRule::Down {
+        if self.request.unobserved == UnobservedRule::Down && !self.is_for_provider() {
             caveats.push("Unobserved time counts as downtime in this report.".to_string());
         }
         caveats.extend(self.describe_partial_coverage());
@@ -108,24 +102,19 @@ impl Report {
     /// during the period, because their uptime covers only that time.
     fn describe_partial_coverage(&self) -> Vec<String> {
         let period_ms = span_ms(Span { from: self.since, until: self.until });
-        let mut rows_by_spans: BTreeMap<Vec<Span>, Vec<Row<'_>>> = BTreeMap::new();
-        for row in self.rows() {
-            if row.part.existed.total_ms() + LISTED_MIN_MS <= period_ms {
-                rows_by_spans.entry(row.part.existed.iter().collect()).or_default().push(row);
-            }
-        }
         // Spans that differ only by seconds have the same description.
-        let mut rows_by_time: Vec<(Vec<String>, Vec<Row<'_>>)> = Vec::new();
-        for (spans, rows) in rows_by_spans {
-            let times: Vec<String> = spans.iter().map(|span| self.describe_span(*span)).collect();
-            match rows_by_time.iter_mut().take(COVERAGES_LISTED_MAX).find(|(t, _)| *t == times) {
-                Some((_, same_time)) => same_time.extend(rows),
-                None => rows_by_time.push((times, rows)),
-            }
+        let mut rows_by_time: BTreeMap<_, Vec<Row<'_>>> = BTreeMap::new();
+        for row in
+            self.rows().filter(|row| row.part.existed.total_ms() + LISTED_MIN_MS <= period_ms)
+        {
+            let spans = || row.part.existed.iter();
+            let first_minute = spans().next().map(|span| span.from.0 / 60_000);
+            let times: Vec<String> = spans().map(|span| self.describe_span(span)).collect();
+            rows_by_time.entry((first_minute, times)).or_default().push(row);
         }
 
         let mut sentences = Vec::new();
-        for (times, rows) in rows_by_time.iter().take(COVERAGES_LISTED_MAX) {
+        for ((_, times), rows) in rows_by_time.iter().take(COVERAGES_LISTED_MAX) {
             let targets = if rows.iter().any(|row| row.target.has_moved()) {
                 let titles: Vec<String> = rows.iter().map(|row| self.row_title(*row)).collect();
                 format_list(&titles, TARGETS_LISTED_MAX)
@@ -162,42 +151,6 @@ impl Report {
         }
     }
 
-    /// Returns the periods in which a target's state was unknown, oldest first. Overlapping periods
-    /// are merged if they have the same cause and their targets are in the same group.
-    pub(super) fn unobserved_periods(&self) -> Vec<UnobservedPeriod<'_>> {
-        let mut by_group_and_cause: BTreeMap<_, Vec<UnobservedPeriod<'_>>> = BTreeMap::new();
-        for target in &self.targets {
-            for (span, cause) in target.ledger.unobserved() {
-                // Skip short periods before overlapping ones are merged. Otherwise, a target that
-                // was unobserved only briefly would be listed as part of another target's long
-                // period.
-                if span_ms(span) < LISTED_MIN_MS {
-                    continue;
-                }
-                let targets = BTreeSet::from([target.name.as_str()]);
-                let periods = by_group_and_cause.entry((&target.group, cause)).or_default();
-                periods.push(UnobservedPeriod { span, cause, targets });
-            }
-        }
-
-        let mut joined = Vec::new();
-        for mut periods in by_group_and_cause.into_values() {
-            periods.sort_by_key(|period| period.span);
-            periods.dedup_by(|next, previous| {
-                let overlaps = next.span.from < previous.span.until;
-                if overlaps {
-                    previous.span.until = previous.span.until.max(next.span.until);
-                    // `append` would rebuild the whole set for each period.
-                    previous.targets.extend(&next.targets);
-                }
-                overlaps
-            });
-            joined.extend(periods);
-        }
-        joined.sort_by_key(|period| period.span);
-        joined
-    }
-
     /// Formats `names` as a list. A long list that covers the whole report or a whole group is
     /// replaced by a phrase such as `all 12 targets of shop`.
     pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
@@ -223,26 +176,9 @@ impl Report {
         let members: BTreeSet<&str> = members.map(|target| target.name.as_str()).collect();
         first.group.as_ref().filter(|_| members == names)
     }
-
-    pub(super) fn list_maintained(&self, entry: &MaintenanceEntry) -> String {
-        self.list_targets(entry.targets.iter().map(Name::as_str))
-    }
-
-    /// Returns a note that says when a retroactive maintenance window was added, or `None` if the
-    /// window was added before it began.
-    pub(super) fn describe_late_entry(&self, entry: &MaintenanceEntry) -> Option<String> {
-        let entered = self.local(entry.entered_afterwards?);
-        Some(format!("entered afterwards, on {}", entered.date_and_minute()))
-    }
 }
 
 impl ReportStats {
-    /// Returns the observed share of the time that was not excluded.
-    pub(super) fn observed_share(&self) -> Ratio {
-        let observed_ms = self.time.up_ms + self.time.down_ms;
-        Ratio(observed_ms, observed_ms + self.listed_unobserved_ms())
-    }
-
     /// Returns the unobserved time, or zero if it is too short to mention.
     pub(super) fn listed_unobserved_ms(&self) -> u64 {
         if self.time.unobserved_ms < LISTED_MIN_MS { 0 } else { self.time.unobserved_ms }
@@ -272,23 +208,9 @@ pub(super) fn span_ms(span: Span) -> u64 {
     span.until.0 - span.from.0
 }
 
-/// Describes a failure, or returns an empty string if it is unknown. The text is not escaped.
-pub(super) fn describe_failure(failure: Option<&Failure>) -> String {
-    failure.map(|failure| strip_connect_prefix(&failure.text)).unwrap_or_default()
-}
-
-/// Formats a duration using at most two units, rounding down: `23h59m`.
-pub(super) fn length_text(ms: u64) -> String {
-    const SECOND: u64 = 1_000;
-    const MINUTE: u64 = 60 * SECOND;
-    const HOUR: u64 = 60 * MINUTE;
-    const DAY: u64 = 24 * HOUR;
-
-    let precision = match ms {
-        DAY.. => HOUR,
-        HOUR.. => MINUTE,
-        SECOND.. => SECOND,
-        _ => 1,
-    };
-    format_duration(Duration::from_millis(ms / precision * precision))
+/// Returns the lines that name the sender: the title and the note of the operator's status page.
+pub(super) fn sender_lines(fleet: &Fleet) -> Vec<String> {
+    let from = fleet.page.title.as_ref().map(|sender| format!("From {sender}"));
+    let note = Some(fleet.page.note.clone()).filter(|note| !note.is_empty());
+    from.into_iter().chain(note).collect()
 }

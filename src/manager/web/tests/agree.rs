@@ -7,9 +7,9 @@ use crate::manager::history::report;
 use crate::manager::history::trends::WINDOWS;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch};
-use crate::model::Id;
 use crate::model::record::TargetSummary;
 use crate::model::stats::percent;
+use crate::model::{Id, PathEvidence, PathFault, PathState};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -166,6 +166,90 @@ fn report_api_metrics_badge_and_page_have_the_same_uptime() {
     measure(&mut attic, "attic", &from_attic, 2_800, 0);
     check(&core, &trends);
     check(&core, &Trends::of(&core));
+}
+
+/// Returns the text of some markup, with single spaces between its words.
+fn words(markup: &str) -> String {
+    let texts = markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn every_figure_has_one_value_in_all_formats_and_on_the_pages() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(ago(1_000 * S).0 as i64);
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let fleet = r#"{"agents":[{"name":"attic","address":"127.0.0.1:1"}],"defaults":{"interval":"10s"},
+        "groups":[{"name":"shop","agents":["attic"],"goal":99.995}],
+        "targets":[{"name":"web","address":"w:80","group":"shop"}]}"#;
+    files::replace(&data.join("fleet.json"), fleet.as_bytes()).unwrap();
+    let options = ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(data) };
+    let core = Core::assemble(options, None).unwrap();
+    core.load(&data.join("fleet.json")).unwrap();
+    // The agent joins 100 s late. The outage lasts 109.7 s, and the line is down for 3.7 s.
+    let mut run = history(data, 7, "attic");
+    run.put(ago(900 * S), made::start());
+    run.put(ago(900 * S), made::began("web", Duration::from_secs(10)));
+    for left in (0..=900).rev().step_by(10) {
+        let at = ago(left * S - if left == 600 { 300 } else { 0 });
+        run.put(at, result("web", at, !(491..=600).contains(&left)));
+        if left == 200 {
+            let fault = PathFault { since: ago(199 * S), evidence: PathEvidence::Provider };
+            for (at, line) in [(ago(198 * S), Some(fault)), (ago(195_300), None)] {
+                let path = PathState { line, ..PathState::default() };
+                run.put(at, Body::Path { boot: String::new(), up_ms: 0, path });
+            }
+        }
+    }
+    made::note(data);
+    time::set_mono(clock::mono().after(Duration::from_secs(1_000)));
+    heard(&core);
+    let trends = Trends::of(&core);
+
+    let target = ["\"uptime\":0.878111,\"observed\":0.9,", "\"down_ms\":109700"];
+    let agent = "\"agents\":[{\"name\":\"attic\",\"probes\":90,\"ok\":79,";
+    let expected: [(&str, &[&str]); 10] = [
+        ("/api/v1/report", &[target[0], target[1], &format!("{agent}{}", target[0])]),
+        (
+            "/report?since=1d&format=csv",
+            &[",0.878111,0.9,790300,109700,0,100000,0,1,109700,109700,"],
+        ),
+        ("/report?since=1d&format=csv&outages=true", &[",109700,"]),
+        (
+            "/report?since=1d&format=text",
+            &[
+                "UTC 1m49s connection refused",
+                "web 90 87.811 % 90.00 % 1 1m49s 1m49s",
+                "shop 90 87.811 % 90.00 % 1 1m49s 1m49s",
+                "web 99.995 % missed 87.811 % 1m49s 45ms 90.00 %",
+                "web 13m10s 1m49s - 1m40s monitoring not running 1m40s",
+                "attic 99.58 % 1 3s",
+                "line down once (3s)",
+            ],
+        ),
+        (
+            "/report?since=1d",
+            &[
+                "Uptime 87.811% of 1 target",
+                "Downtime 1 min 49 s in total Observed 90.00% of the time",
+                "web 87.811% 99.995% missed 1 1 min 49 s 45 ms 1 min 40 s 90.00%",
+                "1 min 49 s web connection refused",
+                "attic 99.58% 1 3 s",
+            ],
+        ),
+        ("/api/v1/targets/web", &["\"uptime\":0.878111,", target[1]]),
+        ("/api/v1/outages", &["\"duration_ms\":109700"]),
+        ("/target/web", &["87.81% 1 min 49 s down", "UTC 1 min 49 s connection refused"]),
+        ("/site/attic", &["99.58% 3 s down", "UTC 3 s line down"]),
+        ("/feed.atom", &["was down for 1 min 49 s"]),
+    ];
+    for (path, figures) in expected {
+        let shown = words(&look(&core, &trends, path));
+        for figure in figures {
+            assert!(shown.contains(figure), "{path} lacks {figure}: {shown}");
+        }
+    }
 }
 
 #[test]

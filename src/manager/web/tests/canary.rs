@@ -16,7 +16,6 @@ use crate::base::text::truncate;
 use crate::base::units::{AddressFilter, HostPort};
 use crate::manager::board::BoardView;
 use crate::manager::command::export;
-use crate::manager::command::report::requested_report as command_report;
 use crate::manager::history::report::{self, Format, ReportRequest};
 use crate::manager::silences::select_past;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch, name};
@@ -598,8 +597,9 @@ impl<'w> World<'w> {
             // The first two devices never move, so their names select one customer.
             for pattern in [pattern, self.devices[index].name.clone()] {
                 let request = ReportRequest::new(period, period.until, fleet.zone_of(None));
+                let subject = report::Subject::parse(&[pattern], &fleet).unwrap();
                 let document =
-                    command_report(core.data(), &fleet, &[pattern], request, Format::Html);
+                    subject.report(core.data(), &fleet, request, Format::Html, |_| Vec::new());
                 let text = without_own_site(&document.unwrap().render(Format::Html), customer);
                 self.record_output(format!("{customer} document"), &text);
             }

@@ -14,7 +14,8 @@ use std::path::Path;
 use super::simulated::look;
 use super::*;
 use crate::manager::alerts::receiver::{Receiver, ReceiverState as Known};
-use crate::manager::board::{Board, LinkState};
+use crate::manager::board::{AgentStatus, Board, LinkState};
+use crate::manager::display::locations::describe_unavailable_agents;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::silences::Muted;
 use crate::manager::store::replay::tests::made::{NOW, ago, result};
@@ -93,6 +94,35 @@ fn a_target_whose_certificate_ends_soon_counts_as_up() {
     ] {
         assert!(page.contains(text), "{text}: {page}");
     }
+}
+
+#[test]
+fn the_duration_of_a_failed_probe_is_not_shown_as_a_latency() {
+    for path in ["/", "/target/t0"] {
+        let page = page_of("", path, 10, &[None], |board| {
+            let mut body = result("t0", ago(S), false);
+            if let Body::Result(sample) = &mut body {
+                sample.us = 3_001_000;
+            }
+            let record = Record { seq: 302, at: ago(S), body };
+            board.replay_record(&"attic".parse().unwrap(), Epoch(1), &record, |at| at, NOW);
+            board.settle(NOW, &Muted::never());
+        });
+        assert!(page.contains("<td>Up</td>") && !page.contains("3001"), "{page}");
+    }
+}
+
+#[test]
+fn a_connected_agent_without_a_network_is_told_apart_from_those_that_are_away() {
+    page_of("", "/", 10, &[Some(600)], |board| {
+        let link = LinkState { connected: true, since: NOW, ..LinkState::default() };
+        board.set_link(&"attic".parse().unwrap(), link, NOW);
+        let offline = board.snapshot(NOW).agents.remove(0);
+        let away =
+            |name: &str| AgentStatus { name: name.parse().unwrap(), link: None, ..offline.clone() };
+        let text = describe_unavailable_agents([away("a"), offline.clone(), away("b")].iter());
+        assert_eq!(text.unwrap(), "attic has lost its network; a, b are away");
+    });
 }
 
 #[test]

@@ -336,8 +336,8 @@ fn a_degraded_line_is_the_headline_while_all_targets_are_up() {
 fn a_heartbeat_has_a_bar_for_each_run() {
     let _time = time::start(1);
     for (situation, texts) in [
-        (Situation::MissedBackup, ["4 runs, 1 failed or missed", "succeeded", "was due"]),
-        (Situation::FailedBackup, ["4 runs, 1 failed or missed", " failed", "next due"]),
+        (Situation::MissedBackup, [">3 runs, 1 missed<", "succeeded", "was due"]),
+        (Situation::FailedBackup, [">4 runs, 1 failed<", " failed", "next due"]),
     ] {
         let scene = Scene::new(home, 72, situation);
         assert_has(part(&scene.page("/"), "id=\"t-backup\"", "</tr>"), &texts);
@@ -382,4 +382,14 @@ fn a_company_opens_only_the_groups_with_a_problem() {
         assert_eq!(page.matches("<details open>").count(), open_count, "{situation:?}: {page}");
         assert!(!page.contains("no group"), "{page}");
     }
+}
+
+#[test]
+fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 6, Situation::Well);
+    let chart = |path| part(&scene.page(path), "<svg class=\"c", ">").to_string();
+    assert_has(&chart("/target/wiki"), &["pi 1.2 to 1.8 ms", "1 outage"]);
+    assert_has(&chart("/site/pi"), &["14 ms", "packet loss 0%"]);
+    assert_has(part(&scene.page("/"), "<thead>", "</thead>"), &[">uptime 6 h<th>Latest"]);
 }

@@ -1,13 +1,15 @@
-//! A chronological list in the HTML report. A long list is summarised by day, so that a bad month
+//! The chronological lists in the HTML report. A long list is summarised by day, so that a bad month
 //! doesn't print as dozens of pages.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{length_html, table};
+use super::{intro, length_html, section, table};
 use crate::base::html::{Html, element, html};
-use crate::base::units::{format_count, pluralize};
+use crate::base::units::{format_count, format_spaced_length, pluralize};
 use crate::manager::history::report::Report;
+use crate::manager::history::report::ledger::LISTED_MIN_MS;
+use crate::manager::history::report::lists::Entry;
 use crate::model::Wall;
 
 /// Maximum number of entries that are listed one by one. That is about a printed page.
@@ -15,35 +17,46 @@ pub(super) const ENTRIES_MAX: usize = 40;
 /// Maximum number of kinds of entry that the summary of a day names.
 const KINDS_PER_DAY_MAX: usize = 3;
 
-/// What a list is about.
-pub(super) struct Columns {
-    /// What one entry is, such as `outage`.
-    pub noun: &'static str,
-    /// The title of the column of targets, or `None` if the entries have no targets.
-    pub targets: Option<&'static str>,
-    pub details: &'static str,
-}
-
-pub(super) struct Entry<'r> {
-    pub from: Wall,
-    /// `None` if it was ongoing at the end of the period.
-    pub until: Option<Wall>,
-    pub ms: u64,
-    /// The names of the targets concerned.
-    pub names: Vec<&'r str>,
-    /// How the entry's own row shows them.
-    pub targets: Html,
-    /// What happened. A summary counts the entries that have the same text.
-    pub kind: String,
-    /// What happened, for the entry's own row.
-    pub details: Html,
-}
-
 impl Report {
-    /// Formats a table of `entries`, oldest first.
-    pub(super) fn list_html(&self, columns: &Columns, mut entries: Vec<Entry<'_>>) -> Html {
+    /// Formats the lists about targets. Empty lists are omitted, except for that of outages.
+    pub(super) fn lists_html(&self) -> Html {
+        let outages = self.outage_entries();
+        let mut out = Html::default();
+        if outages.is_empty() {
+            out += section("Outages", html!("<p class=\"none\">No outage was observed.</p>"));
+        }
+        let has_uncounted_time = outages.iter().any(|entry| {
+            entry.from.0 + entry.ms + LISTED_MIN_MS <= entry.until.unwrap_or(self.until).0
+        });
+        let uncounted = "An outage's length leaves out excluded maintenance and unobserved time.";
+        for (title, introduction, noun, entries) in [
+            ("Outages", if has_uncounted_time { uncounted } else { "" }, "outage", outages),
+            (
+                "Failures seen from only some places",
+                "Other places still reached the target, so this time counts as up.",
+                "failure",
+                self.partial_outage_entries(),
+            ),
+            ("Maintenance", "", "period", self.maintenance_entries(format_spaced_length)),
+            (
+                "Unobserved time",
+                "In these periods, it is not known whether the targets were up.",
+                "gap",
+                self.gap_entries(),
+            ),
+        ] {
+            if !entries.is_empty() {
+                out += section(title, intro(introduction) + self.list_html(noun, entries));
+            }
+        }
+        out
+    }
+
+    /// Formats a table of `entries`, oldest first. `noun` says what one is, such as `outage`.
+    pub(super) fn list_html(&self, noun: &str, mut entries: Vec<Entry<'_>>) -> Html {
         entries.sort_by_key(|entry| entry.from);
-        let is_long = entries.len() > ENTRIES_MAX;
+        // A provider needs the exact time of each incident.
+        let is_long = entries.len() > ENTRIES_MAX && !self.is_for_provider();
         let is_same_day = |a: &Entry<'_>, b: &Entry<'_>| {
             is_long && self.local(a.from).date() == self.local(b.from).date()
         };
@@ -52,30 +65,30 @@ impl Report {
         let mut is_summarised = false;
         for day in entries.chunk_by(is_same_day) {
             rows += match day {
-                [entry] => self.entry_row(columns, entry),
-                _ => self.day_row(columns, day),
+                [entry] => self.entry_row(entry),
+                _ => self.day_row(noun, day),
             };
             is_summarised |= day.len() > 1;
         }
 
         let mut titles = vec!["Start", "End", "Length"];
-        titles.extend(columns.targets);
-        titles.push(columns.details);
+        titles.extend(entries.iter().any(|entry| !entry.names.is_empty()).then_some("Target"));
+        titles.push("What happened");
         let list = table("list", &titles, rows);
         if !is_summarised {
             return list;
         }
         html!(
             "<p class=\"intro\">There were {}, so those that began on the same day share a row.</p>{}",
-            pluralize(entries.len(), columns.noun),
+            pluralize(entries.len(), noun),
             list
         )
     }
 
-    fn entry_row(&self, columns: &Columns, entry: &Entry<'_>) -> Html {
+    fn entry_row(&self, entry: &Entry<'_>) -> Html {
         let start = self.local(entry.from);
-        let mut end = html!("ongoing");
-        if let Some(until) = entry.until.map(|until| self.local(until)) {
+        let mut end = Html::text(entry.until.err().unwrap_or_default());
+        if let Ok(until) = entry.until.map(|until| self.local(until)) {
             // Repeat the date and the zone only if they differ from those of the start.
             let day = (until.date() != start.date()).then(|| until.date().day_and_month());
             let has_other_zone = until.offset_s() != start.offset_s();
@@ -84,11 +97,11 @@ impl Report {
             end = Html::join(parts.into_iter().flatten(), " ");
         }
         let times = html!("<td>{}</td><td>{}</td>", self.time_html(entry.from), end);
-        row(columns, times, entry.ms, &entry.targets, &entry.details)
+        row(times, entry.ms, &entry.targets, html!("{}{}", entry.kind, entry.details))
     }
 
-    fn day_row(&self, columns: &Columns, day: &[Entry<'_>]) -> Html {
-        let count = pluralize(day.len(), columns.noun);
+    fn day_row(&self, noun: &str, day: &[Entry<'_>]) -> Html {
+        let count = pluralize(day.len(), noun);
         let times = html!("<td colspan=\"2\">{}: {}</td>", self.day_html(day[0].from), count);
         let names: BTreeSet<&str> = day.iter().flat_map(|entry| &entry.names).copied().collect();
 
@@ -101,11 +114,11 @@ impl Report {
             let began = self.local(longest.from).bare_minute();
             details += html!("<br><i>longest {}, at {}</i>", length_html(longest.ms), began);
         }
-        if day.iter().any(|entry| entry.until.is_none()) {
-            details += html!("<br><i>ongoing at the end of the period</i>");
+        if let Some(no_end) = day.iter().rev().find_map(|entry| entry.until.err()) {
+            details += html!("<br><i>the last one: {}</i>", no_end);
         }
         let total_ms = day.iter().map(|entry| entry.ms).sum();
-        row(columns, times, total_ms, &Html::text(self.list_targets(names)), &details)
+        row(times, total_ms, &self.list_targets(names), details)
     }
 
     /// Formats a time as `Tue 3 Nov 14:02:10 CET`.
@@ -123,8 +136,8 @@ impl Report {
     }
 }
 
-fn row(columns: &Columns, times: Html, ms: u64, targets: &Html, details: &Html) -> Html {
-    let targets = columns.targets.map(|_| html!("<td>{}</td>", targets)).unwrap_or_default();
+fn row(times: Html, ms: u64, targets: &str, details: Html) -> Html {
+    let targets = if targets.is_empty() { Html::default() } else { element("td", targets) };
     html!(
         "<tr>{}<td class=\"lasted\">{}</td>{}<td>{}</td></tr>\n",
         times,

@@ -3,54 +3,47 @@
 //! The document has a summary, a table with daily uptime bars for each target, and then lists of
 //! details, such as outages. It contains no script and loads nothing.
 
-mod details;
-mod goals;
 mod list;
 mod sites;
 mod strip;
+mod targets;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use self::strip::{Calendar, legend};
-use super::goal::uptime_digits;
+use super::goal::{Verdict, uptime_digits};
 use super::part::Row;
-use super::wording::length_text;
+use super::wording::LATE_MARK;
 use super::{Report, ReportStats, UnobservedRule};
 use crate::base::html::{Html, ToHtml, element, html};
-use crate::base::units::{format_count, pluralize};
+use crate::base::units::{format_count, format_spaced_length, pluralize};
+use crate::model::Goal;
 use crate::model::stats::Ratio;
-use crate::model::{Goal, Name};
 
 /// The document's only style sheet.
 pub(crate) const STYLE: &str = include_str!("report.css");
-/// The footnote mark for a figure that was changed by a retroactive maintenance window.
-const LATE_MARK: &str = "†";
 
 impl Report {
     /// Formats the report as HTML. The `navigation` markup appears above the report on screen, and
     /// is hidden when the page is printed.
     pub(crate) fn html(&self, navigation: Html) -> String {
-        let customer = self.request.customer.as_deref();
-        let period = self.period_title();
-        let mut main = self.summary_html();
-        main += self.goals_html();
-        main += self.targets_html();
-        main += self.details_html();
+        let (kind, name, main) = if self.is_for_provider() {
+            let main = self.notes_html(&[]) + self.sites_html();
+            ("Line report", Some(self.sites[0].name.as_str()), main)
+        } else {
+            let main =
+                self.summary_html() + self.targets_html() + self.lists_html() + self.sites_html();
+            ("Availability report", self.request.customer.as_deref(), main)
+        };
 
         html!(
             include_str!("report.html"),
             style = Html::literal(STYLE),
             navigation = navigation,
-            kind = if customer.is_some() {
-                html!("<p class=\"kind\">Availability report</p>")
-            } else {
-                html!("")
-            },
-            heading = customer.unwrap_or("Availability report"),
-            period = period,
+            kind = name.map(|_| element("p class=\"kind\"", kind)).unwrap_or_default(),
+            heading = name.unwrap_or(kind),
+            period = self.period_title(),
             exact_period = self.describe_period(),
-            sender =
-                self.sender_lines().into_iter().map(|line| element("p", line)).collect::<Html>(),
+            sender = self.sender.iter().map(|line| element("p", line)).collect::<Html>(),
             main = main,
             method = self.describe_method(),
             created = self.local(self.request.now).date_and_minute(),
@@ -74,6 +67,10 @@ impl Report {
 
     fn describe_method(&self) -> &'static str {
         match self.request.unobserved {
+            _ if self.is_for_provider() => {
+                "The line was measured from inside the site. Uptime is the share of the measured \
+                 time without an outage, whatever its cause."
+            }
             UnobservedRule::Ignore => {
                 "Uptime is the share of the observed time in which a target was up. Excluded \
                  maintenance and unobserved time count neither as up nor as down."
@@ -107,18 +104,43 @@ impl Report {
             0 | 1 => (format!("of {targets}"), "in total".to_string()),
             _ => (format!("average of {targets}"), format!("sum of {targets}")),
         };
-        let unobserved = Ratio(total.listed_unobserved_ms(), total.time.total_ms()).short_percent();
+        let goal = rows.first().and_then(|row| row.part.goal);
 
-        let mut headline_stats = Vec::from_iter(self.goal_figure());
-        headline_stats.extend([
-            figure("Uptime", self.uptime_html(&total, None), &uptime_note),
+        let mut figures = Vec::from_iter(self.goal_figure());
+        figures.extend([
+            figure("Uptime", self.uptime_html(&total, goal), &uptime_note),
             figure("Outages", format_count(total.uptime.outages.len() as u64), &outages_note),
             figure("Downtime", length_or(total.time.down_ms, "None"), &sum_note),
-            figure("Unobserved", unobserved.map_or_else(dash, Html::text), "of the time"),
+            figure("Observed", percent_html(total.observed(), None), "of the time"),
         ]);
+        element("dl class=\"figures\"", Html::from_iter(figures)) + self.notes_html(&exempt)
+    }
 
+    /// Formats the headline verdict on all targets that have a goal, or returns `None` if none has.
+    fn goal_figure(&self) -> Option<Html> {
+        let verdicts: Vec<_> =
+            self.rows().filter_map(|row| Some(self.assess(row)?.verdict)).collect();
+        let verdict = Verdict::of_all(verdicts.iter().copied())?;
+        let label = match self.groups[..] {
+            [(ref group, _)] => self.group_goals.get(group).map(|goal| format!("Goal of {goal}%")),
+            _ => None,
+        };
+
+        let count = format_count(verdicts.iter().filter(|one| **one == verdict).count() as u64);
+        let share = format!("{count} of {}", pluralize(verdicts.len(), "target"));
+        let (word, note) = match verdict {
+            Verdict::Met => ("Met", format!("by {share}")),
+            Verdict::Missed => ("Missed", format!("by {share}")),
+            Verdict::Undecided => ("Undecided", format!("for {share}")),
+        };
+        let word = html!("<span class=\"{}\">{}</span>", verdict.as_str(), word);
+        Some(figure(label.as_deref().unwrap_or("Goals"), word, &note))
+    }
+
+    /// Formats the caveats. The `exempt` rows are left out of the headline figures.
+    fn notes_html(&self, exempt: &[Row<'_>]) -> Html {
         let finality = self.describe_finality();
-        let class = if self.is_final() && !self.has_lost_results() { "final" } else { "open" };
+        let class = if self.is_final() && !self.has_lost_results { "final" } else { "open" };
         let mut notes = html!("<li class=\"{}\">{}</li>", class, finality);
         if self.targets.iter().any(|target| target.all.excluded_afterwards_ms > 0) {
             notes += html!(
@@ -135,93 +157,7 @@ impl Report {
         for caveat in self.caveats() {
             notes += element("li", caveat);
         }
-        html!(
-            "<dl class=\"figures\">{}</dl><ul class=\"notes\">{}</ul>",
-            Html::from_iter(headline_stats),
-            notes
-        )
-    }
-
-    /// Formats the table of targets. If there are several groups, each gets a row with its totals.
-    fn targets_html(&self) -> Html {
-        if self.targets.is_empty() {
-            return section(
-                "Targets",
-                html!("<p class=\"none\">No target existed in this period.</p>"),
-            );
-        }
-        let by_group = self.rows_by_group();
-        let calendar = Calendar::new(self);
-        let mut bodies = Html::default();
-        for (group, rows) in &by_group {
-            bodies += html!("<tbody>");
-            if by_group.len() > 1 {
-                bodies += self.group_row(*group, rows);
-            }
-            for &row in rows {
-                bodies += html!(
-                    "<tr>{}{}<td>{}</td></tr>\n",
-                    self.row_header(row),
-                    self.figure_cells(&row.part.stats, row.part.goal),
-                    calendar.strip(row)
-                );
-            }
-            bodies += html!("</tbody>");
-        }
-
-        let head = html!(
-            "<th>Target</th><th>Uptime</th><th>Outages</th><th>Down</th><th>Excluded</th>\
-             <th>Unobserved</th><th>{}</th>",
-            calendar.axis()
-        );
-        let table =
-            html!("<table class=\"targets\"><thead><tr>{}</tr></thead>{}</table>", head, bodies);
-        section("Targets", legend() + table)
-    }
-
-    /// Returns the rows of each group, sorted by group. Those without a group come last.
-    fn rows_by_group(&self) -> Vec<(Option<&Name>, Vec<Row<'_>>)> {
-        let mut by_group: BTreeMap<Option<&Name>, Vec<Row<'_>>> = BTreeMap::new();
-        for row in self.rows() {
-            by_group.entry(row.part.group.as_ref()).or_default().push(row);
-        }
-        let mut groups = Vec::from_iter(by_group);
-        groups.sort_by_key(|(group, _)| group.is_none());
-        groups
-    }
-
-    fn row_header(&self, row: Row<'_>) -> Html {
-        let note = match row.target {
-            target if target.removed => html!(" <i>(removed)</i>"),
-            target if target.has_moved() => html!(" <i>(moved)</i>"),
-            _ => Html::default(),
-        };
-        html!("<th scope=\"row\">{}{}</th>", self.title_of(row.target.name.as_str()), note)
-    }
-
-    fn group_row(&self, group: Option<&Name>, rows: &[Row<'_>]) -> Html {
-        html!(
-            "<tr class=\"group\"><th scope=\"rowgroup\">{}</th>{}<td>{}</td></tr>\n",
-            group.map_or("No group", Name::as_str),
-            self.figure_cells(&sum_of(rows), None),
-            pluralize(rows.len(), "target")
-        )
-    }
-
-    /// Formats the table cells for uptime, outage count, downtime, excluded and unobserved time.
-    fn figure_cells(&self, stats: &ReportStats, goal: Option<Goal>) -> Html {
-        let outages = match stats.uptime.outages.len() {
-            0 => dash(),
-            count => Html::text(format_count(count as u64)),
-        };
-        let cells = [
-            self.uptime_html(stats, goal),
-            outages,
-            length_or(stats.time.down_ms, dash()),
-            length_or(stats.time.excluded_ms, dash()),
-            length_or(stats.listed_unobserved_ms(), dash()),
-        ];
-        cells.into_iter().map(|cell| element("td", cell)).collect()
+        element("ul class=\"notes\"", notes)
     }
 
     fn uptime_html(&self, stats: &ReportStats, goal: Option<Goal>) -> Html {
@@ -280,17 +216,9 @@ fn percent_html(share: Ratio, goal: Option<Goal>) -> Html {
     }
 }
 
-/// Formats a duration in at most two units, such as `3 h 12 min`, in a way that doesn't wrap.
+/// Formats a length of time, such as `3 h 12 min 5 s`, in a way that doesn't wrap.
 fn length_html(ms: u64) -> Html {
-    if (1..1_000).contains(&ms) {
-        return element("span class=\"length\"", "< 1 s");
-    }
-    let text = length_text(ms);
-    let parts = text.split_inclusive(char::is_alphabetic).map(|part| {
-        let (number, unit) = part.split_at(part.len() - 1);
-        format!("{number} {}", if unit == "m" { "min" } else { unit })
-    });
-    element("span class=\"length\"", Html::join(parts.map(Html::text), " "))
+    element("span class=\"length\"", format_spaced_length(ms))
 }
 
 /// Like [`length_html`], but returns `if_zero` for an empty duration.

@@ -1,15 +1,13 @@
 //! The sites in the HTML report: a table of all of them, and a section for each site at which
-//! something happened, which can be attached to a ticket for its internet provider.
+//! something happened. The provider's report consists of these.
 
-use super::list::{Columns, ENTRIES_MAX, Entry, tally};
+use super::list::{ENTRIES_MAX, tally};
 use super::{dash, intro, length_or, percent_html, section, table};
 use crate::base::html::{Html, element, html};
 use crate::base::units::{format_count, format_latency, millis};
-use crate::manager::display::line::describe_loss;
 use crate::manager::evaluate::site::SiteCause;
-use crate::manager::history::report::Report;
-use crate::manager::history::report::customer::Audience;
-use crate::manager::history::report::ledger::LISTED_MIN_MS;
+use crate::manager::history::report::lists::Entry;
+use crate::manager::history::report::{Audience, Report};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 
@@ -20,13 +18,12 @@ impl Report {
         let mut rows = Html::default();
         let mut sections = Html::default();
         for site in &self.sites {
-            let mut incidents = site.incidents(self.until);
-            incidents.retain(|incident| millis(incident.length) >= LISTED_MIN_MS);
+            let incidents = site.incidents(self.until);
             let is_measured = site.quality.is_some_and(|quality| quality.latency().is_some());
             if is_measured || !incidents.is_empty() || self.audience != Audience::Operator {
-                rows += site_row(site, &incidents);
+                rows += site_row(site, &incidents, self.describe_site_loss(site));
             }
-            if !incidents.is_empty() {
+            if !incidents.is_empty() || self.is_for_provider() {
                 sections += self.site_html(site, &incidents);
             }
         }
@@ -43,9 +40,13 @@ impl Report {
             "Latency",
             "Packet loss",
         ];
+        let table = table("sites", &titles, rows);
+        if self.is_for_provider() {
+            return element("section", table) + sections;
+        }
         let text = "A site is down while its internet line, its local network or its monitoring is. \
              A target that could not be checked then counts as unobserved, not as down.";
-        section("Sites", intro(text) + table("sites", &titles, rows)) + sections
+        section("Sites", intro(text) + table) + sections
     }
 
     fn site_html(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
@@ -55,29 +56,30 @@ impl Report {
         for (label, value) in self.site_facts(site) {
             facts += element("dt", label) + element("dd", value);
         }
-        facts += element("dt", "Incidents") + element("dd", tally(&entries, usize::MAX));
-
-        let columns = Columns { noun: "incident", targets: None, details: "What happened" };
-        let content = element("dl class=\"facts\"", facts)
-            + self.list_html(&columns, entries)
-            + self.address_changes_html(site);
+        let (summary, list) = if entries.is_empty() {
+            (html!("none"), Html::default())
+        } else {
+            (tally(&entries, usize::MAX), self.list_html("incident", entries))
+        };
+        facts += element("dt", "Incidents") + element("dd", summary);
+        let content = element("dl class=\"facts\"", facts) + list + self.address_changes_html(site);
         section(&format!("Site {}", site.name), content)
     }
 
     fn incident_entry(&self, incident: &SiteIncident<'_>) -> Entry<'static> {
-        let label = match self.audience {
-            Audience::Operator => incident.kind.label(),
-            Audience::Customer { .. } => plain_label(incident.kind),
-        };
-        let path = incident.describe_path().map(|path| html!("<br><i>{}</i>", path));
+        let is_plain = self.audience == Audience::Customer;
+        let label = if is_plain { plain_label(incident.kind) } else { incident.kind.label() };
+        let mut details = incident.describe_as("");
+        details.extend(incident.describe_path().map(|path| format!("; {path}")));
         Entry {
             from: incident.from,
-            until: incident.until,
+            until: incident.until.ok_or(self.describe_no_end()),
             ms: millis(incident.length),
             names: Vec::new(),
-            targets: Html::default(),
+            targets: String::new(),
             kind: label.to_string(),
-            details: Html::text(incident.describe_as(label)) + path.unwrap_or_default(),
+            details,
+            is_minor: false,
         }
     }
 
@@ -120,34 +122,29 @@ fn plain_label(kind: IncidentKind) -> &'static str {
     }
 }
 
-fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
+fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>], loss: Option<String>) -> Html {
     let mut degraded_ms = 0;
     let mut backup_ms = 0;
-    let mut down_ms = 0;
-    let mut outages = 0;
     for incident in incidents {
         match incident.kind {
             IncidentKind::Degraded(_) => degraded_ms += millis(incident.length),
             IncidentKind::Backup => backup_ms += millis(incident.length),
-            IncidentKind::Outage(_) => {
-                outages += 1;
-                down_ms += millis(incident.length);
-            }
+            IncidentKind::Outage(_) => {}
         }
     }
-    let outages = match outages {
+    let outages = match site.outages.len() {
         0 => dash(),
-        count => Html::text(format_count(count)),
+        count => Html::text(format_count(count as u64)),
     };
     let latency = site.quality.and_then(|quality| quality.latency());
     let cells = [
         percent_html(site.uptime.share(), None),
         outages,
-        length_or(down_ms, dash()),
+        length_or(site.uptime.down_ms, dash()),
         length_or(degraded_ms, dash()),
         length_or(backup_ms, dash()),
         latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),
-        site.quality.as_ref().and_then(describe_loss).map_or_else(dash, Html::text),
+        loss.map_or_else(dash, Html::text),
     ];
     let cells: Html = cells.into_iter().map(|cell| element("td", cell)).collect();
     html!("<tr><th scope=\"row\">{}</th>{}</tr>\n", site.name, cells)

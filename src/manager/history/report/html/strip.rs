@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::html::{Html, html};
+use crate::base::keyword::words;
 use crate::base::time_zone::Date;
 use crate::base::units::pluralize;
 use crate::manager::history::report::ledger::TimeTotals;
@@ -25,22 +26,20 @@ const PITCH: usize = 4;
 /// unobserved. Ordinary restarts are shorter than this.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
-/// The appearance of one day's uptime bar.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Bar {
-    Up,
-    Outage,
-    /// The target was down for at least a tenth of the time.
-    Down,
-    Maintenance,
-    PartlyUnobserved,
-    Unobserved,
+words! {
+    /// The appearance of one day's uptime bar, with its CSS class.
+    pub enum Bar {
+        Up = "u",
+        Outage = "p",
+        /// The target was down for at least a tenth of the time.
+        Down = "d",
+        Maintenance = "m",
+        PartlyUnobserved = "o",
+        Unobserved = "x",
+    }
 }
 
 impl Bar {
-    const ALL: [Bar; 6] =
-        [Bar::Up, Bar::Outage, Bar::Down, Bar::Maintenance, Bar::PartlyUnobserved, Bar::Unobserved];
-
     /// Returns the bar for a day, or `None` if the target did not exist then.
     fn for_day(time: TimeTotals, rule: UnobservedRule) -> Option<Bar> {
         let down_ms = match rule {
@@ -61,17 +60,6 @@ impl Bar {
             Some(Bar::Maintenance)
         } else {
             Some(Bar::Up)
-        }
-    }
-
-    fn css_class(self) -> char {
-        match self {
-            Bar::Up => 'u',
-            Bar::Outage => 'p',
-            Bar::Down => 'd',
-            Bar::Maintenance => 'm',
-            Bar::PartlyUnobserved => 'o',
-            Bar::Unobserved => 'x',
         }
     }
 
@@ -98,10 +86,10 @@ impl Calendar {
     /// report gets the days in its period, except those before the first target was added.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
-        let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();
+        let first = report.targets.iter().filter_map(|target| target.existed.iter().next()).min();
         let (from, until) = match report.request.month {
             Some(month) => (report.since, month.next().start(zone)),
-            None => (existed_from.unwrap_or(report.since), report.until),
+            None => (first.map_or(report.since, |span| span.from), report.until),
         };
 
         let mut days = Vec::new();
@@ -161,7 +149,7 @@ impl Calendar {
 
         let mut content = Html::default();
         for (bar, data) in paths {
-            content += html!("<path class=\"{}\" d=\"{}\"/>", bar.css_class(), data);
+            content += html!("<path class=\"{}\" d=\"{}\"/>", bar.as_str(), data);
         }
         html!(
             "<svg role=\"img\" aria-label=\"{} with downtime\" class=\"strip\" viewBox=\"0 0 {} 20\" \
@@ -179,7 +167,7 @@ pub(super) fn legend() -> Html {
     for bar in Bar::ALL {
         items += html!(
             "<li><svg aria-hidden=\"true\" viewBox=\"0 0 6 20\"><path class=\"{}\" d=\"M0 10h6\"/></svg>{}</li>",
-            bar.css_class(),
+            bar.as_str(),
             bar.meaning()
         );
     }

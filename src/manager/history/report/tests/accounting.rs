@@ -130,7 +130,7 @@ fn unobserved_time_has_its_cause() {
         let expected: Vec<_> = expected.iter().map(|(cause, min)| (*cause, min * MINUTE)).collect();
         assert_eq!(causes, expected, "{middle}");
         assert!(report.is_final(), "{middle}");
-        assert_eq!(report.has_lost_results(), middle.contains('g'), "{middle}");
+        assert_eq!(report.has_lost_results, middle.contains('g'), "{middle}");
     }
 }
 
@@ -181,7 +181,7 @@ fn a_report_is_not_final_until_the_agent_has_delivered() {
     // The agent's return, long after the period, settles what happened.
     let report = report_on_script(&format!("uuuuuuuuuu{}u", "h".repeat(300)), 290);
     assert!(report.is_final());
-    assert_eq!(report.unobserved_periods()[0].cause.as_str(), "host");
+    assert_eq!(report.gap_entries()[0].kind, "monitoring device off");
 }
 
 fn causes_of(target: &TargetReport) -> Vec<&'static str> {
@@ -232,7 +232,7 @@ fn a_run_that_was_lost_whole_is_not_an_outage_of_the_agent() {
     {
         let report = report_on(data.path(), &fleet, minute(since), minute(until));
         assert_eq!(causes_of(&report.targets[1]), [expected], "{since}");
-        assert_eq!(report.has_lost_results(), expected == "history", "{since}");
+        assert_eq!(report.has_lost_results, expected == "history", "{since}");
     }
 }
 
@@ -252,7 +252,7 @@ fn the_unsynced_results_before_a_power_cut_do_not_make_a_report_incomplete() {
     }
     let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
     assert!(causes_of(&report.targets[0]).contains(&"host"));
-    assert!(!report.has_lost_results());
+    assert!(!report.has_lost_results);
 }
 
 #[test]

@@ -3,16 +3,17 @@
 use super::*;
 use crate::base::json;
 use crate::base::units::format_utc;
+use crate::manager::history::report::customer::customer_selection;
 use crate::model::FailureKind;
 
 /// The report's period, which has ended and been delivered.
-const PERIOD: Span = Span { from: SINCE, until: Wall(NOW.0 - 200 * S) };
+pub(super) const PERIOD: Span = Span { from: SINCE, until: Wall(NOW.0 - 200 * S) };
 /// Both groups stay in the fleet, so that a move is not taken for a group's new name.
 const GROUPS: &str = r#""groups":[{"name":"acme"},{"name":"bolt"}]"#;
 
 /// Returns the last of several fleets, each of which is loaded the given number of seconds ago. Each
 /// text has the keys besides `agents` and `defaults`.
-fn fleet_after(edits: &[(u64, String)]) -> Arc<Fleet> {
+pub(super) fn fleet_after(edits: &[(u64, String)]) -> Arc<Fleet> {
     let mut fleet = Fleet::default();
     for (seconds, keys) in edits {
         let text = format!(
@@ -26,10 +27,10 @@ fn fleet_after(edits: &[(u64, String)]) -> Arc<Fleet> {
 }
 
 /// Returns whether a target was down the given number of seconds ago.
-type WasDown = fn(u64) -> bool;
+pub(super) type WasDown = fn(u64) -> bool;
 
 /// Writes a result of each target every ten seconds.
-fn probed(targets: &[(&str, WasDown)]) -> tempfile::TempDir {
+pub(super) fn probed(targets: &[(&str, WasDown)]) -> tempfile::TempDir {
     let data = tempfile::tempdir().unwrap();
     let mut history = history(data.path(), 7, "attic");
     for left in (1..=120).rev().map(|step| step * 10) {
@@ -42,18 +43,23 @@ fn probed(targets: &[(&str, WasDown)]) -> tempfile::TempDir {
     data
 }
 
-fn operators(data: &Path, fleet: &Arc<Fleet>, period: Span, selection: &Selection) -> Report {
+pub(super) fn operators(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    period: Span,
+    selection: &Selection,
+) -> Report {
     let request = ReportRequest::new(period, NOW, fleet.zone_of(None));
     build(data, fleet, request, selection).unwrap()
 }
 
-fn customers(data: &Path, fleet: &Arc<Fleet>, pattern: &str) -> Report {
+pub(super) fn customers(data: &Path, fleet: &Arc<Fleet>, pattern: &str) -> Report {
     let selection = customer_selection(fleet, &[pattern.parse().unwrap()]).unwrap();
     operators(data, fleet, PERIOD, &selection).for_customer(fleet, &selection)
 }
 
 /// Returns the given columns of each row, separated by spaces.
-fn columns(csv: &str, keys: &[&str]) -> Vec<String> {
+pub(super) fn columns(csv: &str, keys: &[&str]) -> Vec<String> {
     let mut rows = csv.lines().map(|line| line.split(',').collect::<Vec<_>>());
     let head = rows.next().unwrap();
     let index = |key: &&str| head.iter().position(|title| title == key).unwrap();
@@ -65,14 +71,14 @@ fn columns(csv: &str, keys: &[&str]) -> Vec<String> {
 }
 
 /// Returns the words of an HTML report's body.
-fn words(report: &Report) -> String {
+pub(super) fn words(report: &Report) -> String {
     let html = report.render(Format::Html);
     let (_, body) = html.split_once("<body>").unwrap();
     let texts = body.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
     texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
 }
 
-fn assert_has(text: &str, wanted: &[&str]) {
+pub(super) fn assert_has(text: &str, wanted: &[&str]) {
     for part in wanted {
         assert!(text.contains(part), "{part:?} is not in {text}");
     }
@@ -154,8 +160,8 @@ fn a_moved_target_has_a_row_for_each_group() {
     assert_has(
         &words(&report),
         &[
-            "acme 75.00% 1 1 min 40 s – – 1 target web (moved) 75.00% 1 1 min 40 s",
-            "bolt 85.00% 1 30 s – – 1 target web (moved) 85.00% 1 30 s",
+            "acme 75.00% 1 1 min 40 s 100% 1 target web (moved) 75.00% 1 1 min 40 s",
+            "bolt 85.00% 1 30 s 100% 1 target web (moved) 85.00% 1 30 s",
             "web (in bolt), from 24 Nov 2026 19:51 UTC until 24 Nov 2026 19:54 UTC.",
         ],
     );
@@ -208,16 +214,17 @@ fn every_format_has_the_verdicts() {
     let table = "
 GOAL        WANTED  VERDICT        UPTIME   DOWN  ALLOWED  OBSERVED
 group:acme    99 %  missed              -      -        -         -
+backup           -  not counted   50.00 %  6m40s        -  100.00 %
 oven          99 %  met          100.00 %      -       8s  100.00 %
 Till          99 %  missed        98.75 %    10s       8s  100.00 %
-backup           -  not counted   50.00 %  6m40s        -  100.00 %
 ";
     assert_has(&report.text(), &[table]);
     assert_has(
         &words(&customers(data.path(), &fleet, "group:acme")),
         &[
             "Goal of 99% Missed by 1 of 2 targets Uptime 99.37% average of 2 targets",
-            "Till 99% 98.75% 10 s 8 s 100% missed Not counted towards the goal backup – 50.00%",
+            "backup (not counted) 50.00% – 1 6 min 40 s – 100%",
+            "oven 100% 99% met – – 8 s 100% Till 98.75% 99% missed 1 10 s 8 s 100%",
         ],
     );
 }
@@ -313,5 +320,5 @@ fn a_gap_of_less_than_a_second_is_not_mentioned() {
     assert_eq!(report.targets[0].all.time.unobserved_ms, 300);
     assert_eq!(report.caveats(), [""; 0]);
     assert!(!report.text().contains("300ms"), "{}", report.text());
-    assert_has(&words(&report), &["Unobserved 0% of the time", "web 100% – – – –"]);
+    assert_has(&words(&report), &["Observed 99.97% of the time", "web 100% 99.97% Outages"]);
 }

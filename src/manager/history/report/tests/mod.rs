@@ -4,6 +4,7 @@ mod accounting;
 mod clocks;
 mod closed;
 mod customers;
+mod figures;
 mod identity;
 mod list;
 mod live;
@@ -274,14 +275,14 @@ fn rows_of_two_machines_with_the_same_name_are_joined() {
 }
 
 #[test]
-fn a_report_has_the_uptime_of_each_place_if_they_differ() {
+fn a_report_lists_what_only_one_place_saw() {
     let data = tempfile::tempdir().unwrap();
     for (id, agent) in [(7, "attic"), (8, "cellar")] {
         probe(&mut history(data.path(), id, agent), 1_000, 0, true);
     }
     let all = |report: Report| report.text();
     let report = || run(data.path(), &fleet(), SINCE, NOW).unwrap();
-    assert!(!all(report()).contains("PARTLY UP"));
+    assert!(!all(report()).contains("PARTIAL OUTAGE"));
     let mut far = history(data.path(), 9, "far");
     probe(&mut far, 1_000, 900, true);
     probe(&mut far, 900, 200, false);
@@ -292,10 +293,8 @@ fn a_report_has_the_uptime_of_each_place_if_they_differ() {
     fleet.agents.push(far);
     let text = all(run(data.path(), &fleet, SINCE, NOW).unwrap());
     let expected = "\
-PARTLY UP  AGENT     UPTIME  LONGEST
-web        attic   100.00 %        -
-web        cellar  100.00 %        -
-web        far      30.00 %   11m40s
+PARTIAL OUTAGE  BEGAN                    ENDED         LASTED  WHY
+web             2026-11-24 19:46:02 UTC  19:57:42 UTC  11m40s  from far: connection refused
 ";
     assert!(text.contains(expected), "{text}");
 }

@@ -299,6 +299,46 @@ fn the_periods_and_traces_of_a_line_outlive_their_records() {
 }
 
 #[test]
+fn the_providers_report_has_one_line_and_no_target_in_any_format() {
+    let data = tempfile::tempdir().unwrap();
+    line_history(data.path());
+    probe(&mut history(data.path(), 8, "cellar"), 1_000, 0, false);
+    made::note(data.path());
+    let mut fleet = fleet();
+    fleet.agents[0].note = Some("circuit <4711>".to_string());
+    fleet.update_catalogue(SINCE);
+    let fleet = Arc::new(fleet);
+    let report_until = |until: Wall| {
+        let request = ReportRequest::new(Span { from: SINCE, until }, NOW, fleet.zone_of(None));
+        let subject = Subject::parse(&["agent:attic".to_string()], &fleet).unwrap();
+        subject.report(data.path(), &fleet, request, Format::Text, |_| Vec::new()).unwrap()
+    };
+
+    let report = report_until(ago(100 * S));
+    assert!(report.is_final() && !report_until(NOW).is_final());
+    assert_eq!(report.sites[0], run(data.path(), &fleet, SINCE, report.until).unwrap().sites[0]);
+    for format in Format::ALL {
+        let text = report.render(format);
+        let text = text.split_once("<body>").map_or(&*text, |(_, body)| body);
+        assert!(text.contains("19:46:02") && text.contains("after hop 2, 198.51.100.1"), "{text}");
+        assert!(text.contains("20% packet loss") && !text.contains("cellar"), "{text}");
+        assert!(!text.contains("web") && !text.contains("w:80"), "{text}");
+        assert_eq!(text.contains("4711") && text.contains("192.0.2.1"), format != Format::Csv);
+    }
+    assert_eq!(report.render(Format::Csv).lines().count(), 3);
+    assert!(report_until(ago(850 * S)).text().contains("continued into the next period"));
+
+    for (arguments, error) in [
+        ("agent:atic", "no agent is named atic: did you mean attic?"),
+        ("agent:attic web", "can't be combined"),
+    ] {
+        let arguments: Vec<String> = arguments.split(' ').map(String::from).collect();
+        let refusal = Subject::parse(&arguments, &fleet).err().unwrap().to_string();
+        assert!(refusal.contains(error), "{refusal}");
+    }
+}
+
+#[test]
 fn an_outage_keeps_its_trace_unless_its_agent_is_hidden() {
     let data = tempfile::tempdir().unwrap();
     let mut writing = boot(data.path(), 1, 1_000, ONE_SEGMENT);

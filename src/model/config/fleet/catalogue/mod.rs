@@ -387,6 +387,11 @@ impl Catalogue {
         all.filter_map(|(span, member)| Some((span, member.as_ref()?)))
     }
 
+    /// Returns whether `agent` has been in the fleet, and was not hidden by `remove --with-data`.
+    pub(crate) fn remembers_agent(&self, agent: &Name) -> bool {
+        self.presence(agent).last().is_some_and(|(span, _)| !self.has_forgotten(agent, span.from))
+    }
+
     /// Returns whether a viewer may see that `agent` probed `target` during `period`. `selection` is the
     /// subset of the fleet that the viewer has access to.
     ///

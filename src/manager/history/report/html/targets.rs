@@ -1,0 +1,108 @@
+//! The table of targets in the HTML report: their figures, their verdicts and a strip of their days.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::strip::{Calendar, legend};
+use super::{dash, intro, length_html, percent_html, section, sum_of};
+use crate::base::html::{Html, element, html};
+use crate::base::units::{format_count, pluralize};
+use crate::manager::history::report::goal::Verdict;
+use crate::manager::history::report::part::Row;
+use crate::manager::history::report::{Report, ReportStats};
+use crate::model::{Goal, Name};
+
+const TITLES: [&str; 8] =
+    ["Uptime", "Goal", "Outages", "Down", "Allowed", "Excluded", "Unobserved", "Observed"];
+
+const VERDICTS_EXPLAINED: &str = "Each target must reach its goal; the average does not decide.";
+
+/// The content of a row under each of the [`TITLES`].
+type Cells = [Option<Html>; TITLES.len()];
+
+impl Report {
+    /// Formats the table of targets. If there are several groups, each gets a row with its totals.
+    /// A column is left out if no target has anything in it.
+    pub(super) fn targets_html(&self) -> Html {
+        if self.targets.is_empty() {
+            let none = html!("<p class=\"none\">No target existed in this period.</p>");
+            return section("Targets", none);
+        }
+        let mut by_group: BTreeMap<(bool, Option<&Name>), Vec<Row<'_>>> = BTreeMap::new();
+        let mut columns = BTreeSet::new();
+        for row in self.rows() {
+            // Targets without a group come last.
+            let group = row.part.group.as_ref();
+            by_group.entry((group.is_none(), group)).or_default().push(row);
+            let cells = self.target_cells(row);
+            columns.extend((0..TITLES.len()).filter(|column| cells[*column].is_some()));
+        }
+
+        let calendar = Calendar::new(self);
+        let head: Html = columns.iter().map(|column| element("th", TITLES[*column])).collect();
+        let mut content =
+            html!("<thead><tr><th>Target</th>{}<th>{}</th></tr></thead>", head, calendar.axis());
+        for ((_, group), rows) in &by_group {
+            let mut body = Html::default();
+            if by_group.len() > 1 {
+                let (goal, verdict) = group.and_then(|group| self.assess_group(group)).unzip();
+                body += html!(
+                    "<tr class=\"group\"><th scope=\"rowgroup\">{}</th>{}<td>{}</td></tr>\n",
+                    group.map_or("No group", Name::as_str),
+                    select(self.cells(&sum_of(rows), goal, verdict.flatten(), None), &columns),
+                    pluralize(rows.len(), "target")
+                );
+            }
+            for &row in rows {
+                let cells = select(self.target_cells(row), &columns);
+                let strip = calendar.strip(row);
+                body += html!("<tr>{}{}<td>{}</td></tr>\n", self.row_header(row), cells, strip);
+            }
+            content += element("tbody", body);
+        }
+        let has_goals = self.rows().any(|row| row.part.goal.is_some());
+        let introduction = intro(if has_goals { VERDICTS_EXPLAINED } else { "" });
+        section("Targets", introduction + legend() + element("table class=\"targets\"", content))
+    }
+
+    fn row_header(&self, row: Row<'_>) -> Html {
+        let note = match row.target {
+            target if target.removed => html!(" <i>(removed)</i>"),
+            target if target.has_moved() => html!(" <i>(moved)</i>"),
+            _ if self.is_exempt(row) => html!(" <i>(not counted)</i>"),
+            _ => Html::default(),
+        };
+        html!("<th scope=\"row\">{}{}</th>", self.title_of(row.target.name.as_str()), note)
+    }
+
+    fn target_cells(&self, row: Row<'_>) -> Cells {
+        let (verdict, allowed_ms) = self.assess(row).map(|of| (of.verdict, of.allowed_ms)).unzip();
+        self.cells(&row.part.stats, row.part.goal, verdict, allowed_ms)
+    }
+
+    fn cells(
+        &self,
+        stats: &ReportStats,
+        goal: Option<Goal>,
+        verdict: Option<Verdict>,
+        allowed_ms: Option<u64>,
+    ) -> Cells {
+        let length = |ms: u64| (ms > 0).then(|| length_html(ms));
+        let outages = stats.uptime.outages.len() as u64;
+        let word = verdict.map_or("", Verdict::as_str);
+        [
+            Some(self.uptime_html(stats, goal)),
+            goal.map(|goal| html!("{}% <b class=\"{}\">{}</b>", goal, word, word)),
+            (outages > 0).then(|| Html::text(format_count(outages))),
+            length(stats.time.down_ms),
+            allowed_ms.map(length_html),
+            length(stats.time.excluded_ms),
+            length(stats.listed_unobserved_ms()),
+            Some(percent_html(stats.observed(), None)),
+        ]
+    }
+}
+
+/// Formats the `cells` that are in `columns`.
+fn select(mut cells: Cells, columns: &BTreeSet<usize>) -> Html {
+    columns.iter().map(|column| element("td", cells[*column].take().unwrap_or_else(dash))).collect()
+}

@@ -1,0 +1,143 @@
+//! The lists of outages, maintenance and gaps, which the text and the HTML report both show.
+
+use std::collections::BTreeMap;
+
+use super::Report;
+use super::ledger::LISTED_MIN_MS;
+use super::wording::{LATE_MARK, span_ms};
+use crate::manager::display::locations::strip_connect_prefix;
+use crate::model::maintenance::Span;
+use crate::model::{Failure, Name, Wall};
+
+/// Something that happened. Its texts are not escaped.
+pub(super) struct Entry<'r> {
+    pub from: Wall,
+    /// When it ended or, if it didn't end within the period, what became of it.
+    pub until: Result<Wall, &'static str>,
+    pub ms: u64,
+    /// The names of the targets concerned.
+    pub names: Vec<&'r str>,
+    /// How the entry's own row shows them.
+    pub targets: String,
+    /// What happened. A summary counts the entries that have the same text.
+    pub kind: String,
+    /// What the entry's own row adds to `kind`.
+    pub details: String,
+    /// Whether the text report leaves the entry out, because it says next to nothing.
+    pub is_minor: bool,
+}
+
+/// A shorter gap, such as the wait for a new target's first probe, is a minor entry.
+const MAJOR_GAP_MS: u64 = 60_000;
+
+impl Report {
+    fn entry<'r>(&self, span: Span, names: Vec<&'r str>, kind: String) -> Entry<'r> {
+        Entry {
+            from: span.from,
+            until: Ok(span.until),
+            ms: span_ms(span),
+            targets: self.list_targets(names.iter().copied()),
+            names,
+            kind,
+            details: String::new(),
+            is_minor: false,
+        }
+    }
+
+    /// Says what became of an incident that outlasted the period.
+    pub(super) fn describe_no_end(&self) -> &'static str {
+        if self.until < self.request.now { "continued into the next period" } else { "ongoing" }
+    }
+
+    pub(super) fn outage_entries(&self) -> Vec<Entry<'_>> {
+        let last_moment = Span { from: self.until.offset_by(-1), until: self.until };
+        let mut entries = Vec::new();
+        for part in self.outage_parts().into_iter().flatten() {
+            let is_end_unknown = part.row.totals(last_moment).unobserved_ms > 0;
+            let no_end = if is_end_unknown { "end not observed" } else { self.describe_no_end() };
+            let span = Span { from: part.from, until: self.until };
+            let cause = describe_failure(part.outage.cause.as_ref());
+            entries.push(Entry {
+                until: part.until.ok_or(no_end),
+                ms: part.ms,
+                targets: self.row_title(part.row),
+                ..self.entry(span, vec![part.row.target.name.as_str()], cause)
+            });
+        }
+        entries
+    }
+
+    pub(super) fn partial_outage_entries(&self) -> Vec<Entry<'_>> {
+        let mut entries = Vec::new();
+        for outage in &self.partial_outages {
+            let kind =
+                format!("from {}: {}", outage.agent, describe_failure(outage.cause.as_ref()));
+            entries.push(self.entry(outage.span, vec![outage.target.as_str()], kind));
+        }
+        entries
+    }
+
+    /// Returns the occurrences of maintenance windows, with their downtime in `format_length`.
+    pub(super) fn maintenance_entries(&self, format_length: fn(u64) -> String) -> Vec<Entry<'_>> {
+        let mut entries = Vec::new();
+        for window in &self.maintenance {
+            let mut notes: Vec<String> =
+                window.title.iter().chain(&window.comment).cloned().collect();
+            notes.push(
+                if window.exclude { "excluded from the uptime" } else { "not excluded" }.into(),
+            );
+            if let Some(entered) = window.entered_afterwards {
+                let mark = if window.exclude { LATE_MARK } else { "" };
+                let entered = self.local(entered).date_and_minute();
+                notes.push(format!("entered afterwards{mark}, on {entered}"));
+            }
+            let down = if window.down_ms > 0 { format_length(window.down_ms) } else { "no".into() };
+            let names = window.targets.iter().map(Name::as_str).collect();
+            entries.push(Entry {
+                details: format!("; {down} downtime"),
+                is_minor: !window.exclude && window.down_ms == 0,
+                ..self.entry(window.span, names, notes.join("; "))
+            });
+        }
+        entries
+    }
+
+    /// Returns the periods in which a target's state was unknown. Overlapping periods are merged if
+    /// they have the same cause and their targets are in the same group.
+    pub(super) fn gap_entries(&self) -> Vec<Entry<'_>> {
+        let mut by_group_and_cause: BTreeMap<_, Vec<(Span, Vec<&str>)>> = BTreeMap::new();
+        for target in &self.targets {
+            // Skip short periods before overlapping ones are merged. Otherwise, a target that was
+            // unobserved only briefly would be listed as part of another target's long period.
+            let gaps = target.ledger.unobserved();
+            for (span, cause) in gaps.filter(|(span, _)| span_ms(*span) >= LISTED_MIN_MS) {
+                let gaps = by_group_and_cause.entry((&target.group, cause)).or_default();
+                gaps.push((span, vec![target.name.as_str()]));
+            }
+        }
+
+        let mut entries = Vec::new();
+        for ((_, cause), mut gaps) in by_group_and_cause {
+            gaps.sort_unstable();
+            gaps.dedup_by(|(next, more), (span, names)| {
+                let overlaps = next.from < span.until;
+                if overlaps {
+                    span.until = span.until.max(next.until);
+                    names.append(more);
+                }
+                overlaps
+            });
+            for (span, mut names) in gaps {
+                names.sort_unstable();
+                names.dedup();
+                let entry = self.entry(span, names, cause.description().to_string());
+                entries.push(Entry { is_minor: entry.ms < MAJOR_GAP_MS, ..entry });
+            }
+        }
+        entries
+    }
+}
+
+fn describe_failure(failure: Option<&Failure>) -> String {
+    failure.map_or("cause not recorded".to_string(), |failure| strip_connect_prefix(&failure.text))
+}

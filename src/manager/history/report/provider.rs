@@ -1,0 +1,82 @@
+//! The report on one site, for its internet provider.
+//!
+//! It is built from the site's timeline alone, so no renderer has to leave out the targets.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::account::{PendingAgent, dropped_records};
+use super::ledger::LISTED_MIN_MS;
+use super::wording::sender_lines;
+use super::{Audience, ProbeCounts, Report, ReportRequest};
+use crate::base::error::Result;
+use crate::manager::evaluate::site::SiteContext;
+use crate::manager::history::scope::Scope;
+use crate::manager::history::sites::SiteReport;
+use crate::manager::history::window::HistoryWindow;
+use crate::model::Name;
+use crate::model::config::{Fleet, Selection};
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+
+/// Builds the report on the site of `agent`.
+pub(super) fn build(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    request: ReportRequest,
+    agent: &Name,
+) -> Result<Report> {
+    let window = request.period;
+    let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
+    let evaluated_at = scope.read.until;
+    let history = read_site(data, fleet, agent, scope)?;
+
+    let timeline = history.site(agent, evaluated_at);
+    let delivered_until = timeline.running.last().map(|span| span.until);
+    let is_in_fleet = fleet.agents.iter().any(|known| known.name == *agent);
+    let is_pending = is_in_fleet && delivered_until < Some(window.until);
+    let pending = is_pending.then(|| PendingAgent { name: agent.clone(), delivered_until });
+    let lost = [dropped_records(&history, agent, &timeline), history.handovers(agent)].concat();
+    Ok(Report {
+        audience: Audience::Provider,
+        sender: sender_lines(fleet),
+        sites: vec![history.site_report(agent, window, &Selection::default(), evaluated_at)],
+        deleted: history.deleted().into_iter().filter(|(name, _)| name == agent).collect(),
+        pending: Vec::from_iter(pending),
+        is_pending,
+        has_lost_results: Spans::new(lost).overlap_ms(window.from, window.until) >= LISTED_MIN_MS,
+        ..Report::empty(request)
+    })
+}
+
+/// Returns the history of one agent's site in `window`, which ends now. `connections` has what the
+/// running manager has observed of each agent.
+pub(crate) fn site_history(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    agent: &Name,
+    window: Span,
+    connections: Vec<(Name, SiteContext)>,
+) -> Result<SiteReport> {
+    let mut history = read_site(data, fleet, agent, Scope::new(window, fleet, usize::MAX)?)?;
+    history.connections.extend(connections);
+    Ok(history.site_report(agent, window, &Selection::default(), window.until))
+}
+
+/// Reads the records that concern the site of `agent`, and not those of other sites.
+fn read_site(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    agent: &Name,
+    scope: Scope,
+) -> Result<HistoryWindow<ProbeCounts>> {
+    // The built-in agent shows whether a disconnection was the fault of the manager's own line.
+    let built_in =
+        fleet.agents.iter().filter(|agent| agent.is_built_in()).map(|agent| agent.name.clone());
+    let agents = Some(built_in.chain([agent.clone()]).collect());
+    let now = scope.read.until;
+    let mut history =
+        HistoryWindow::read(data, fleet, Scope { agents, ..scope }, now, |_, _, _, _| {})?;
+    history.update_timelines(now);
+    Ok(history)
+}
