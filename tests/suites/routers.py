@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 PROGRAMS = os.path.abspath(sys.argv[1])
 DIR = tempfile.mkdtemp(prefix="tcpmon-routers-")
-NAS, WEB, MANAGER = "192.168.1.10", "192.0.2.10", "203.0.113.99"
+NAS, PROVIDER, WEB, MANAGER = "192.168.1.10", "198.51.100.1", "192.0.2.10", "203.0.113.99"
 FAULT_S = 45
 # How long to wait for further messages, which would be wrong, once the right ones have come.
 QUIET_S = 20
@@ -80,7 +80,7 @@ class Site:
                 "nft 'table ip nat { chain out { type nat hook postrouting priority 100; oifname provider masquerade; }; }'")
         self.connect("nas", NAS, "router")
         self.connect("pi", "192.168.1.5", "router")
-        self.connect("router", "198.51.100.2", "provider", "198.51.100.1")
+        self.connect("router", "198.51.100.2", "provider", PROVIDER)
         self.connect("provider", "198.18.0.2", "backbone", "198.18.0.1")
         self.connect("web", WEB, "backbone", "192.0.2.1")
         self.connect("manager", MANAGER, "backbone", "203.0.113.1")
@@ -112,8 +112,8 @@ class Site:
         rows = {(target["name"], agent["name"], agent["state"]) for target in self.json("status")["targets"] for agent in target["agents"]}
         return rows == {("nas", "branch", "up"), ("web", "branch", "up"), ("web", "local", "up")}
 
-    def line_state(self):
-        return next((agent["line"]["state"] for agent in self.json("status")["agents"] if agent["name"] == "branch"), None)
+    def line(self, key="state"):
+        return next((agent["line"][key] for agent in self.json("status")["agents"] if agent["name"] == "branch"), None)
 
     def outages(self):
         """Returns the number of each target's outages, and the causes of the site's."""
@@ -148,10 +148,12 @@ class Site:
         wait_for(60, "the manager", lambda: self.manager("status", "--json"))
         invitation = re.search(r"tcpmon:[^'\s]+", self.manager("invite", "branch", "--public-address", f"{MANAGER}:65434"))[0]
         self.start(self.host, *with_tools(self.tools), f"{PROGRAMS}/tcpmon-agent", "join", invitation, "--data", f"{self.dir}/agent")
-        wait_for(60, "the agent to join", self.line_state)
+        wait_for(60, "the agent to join", self.line)
         self.manager("add", f"nas={NAS}:80", f"web={WEB}:80")
         self.manager("set", "nas", "agents=branch")
         wait_for(60, "the targets to be up", self.is_healthy)
+        if self.tools != "none":
+            wait_for(60, f"the provider's router to be {PROVIDER}", lambda: self.line("provider") == PROVIDER)
         time.sleep(QUIET_S)
         self.read_count = len(self.new_events())
 
@@ -174,7 +176,7 @@ class Site:
             return True
         except Failure as failure:
             told = [event["text"] for event in self.new_events()]
-            print(f"FAILED: {self.name}: {failure}; messages {told}; outages {self.outages()}; the line is {self.line_state()}", flush=True)
+            print(f"FAILED: {self.name}: {failure}; messages {told}; outages {self.outages()}; the line is {self.line()}", flush=True)
             return False
 
 
