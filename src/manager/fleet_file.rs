@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::slice::from_mut;
 use std::sync::Arc;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Context, Error, Result};
 use crate::base::secret::Secrecy;
 use crate::base::text;
 use crate::base::time_zone::Zone;
@@ -33,6 +33,8 @@ pub use crate::compat::in_manager_fleet_file::*;
 /// Reads the fleet file as its owner. Returns `None` if the file does not exist.
 pub const READ: FileOperation = FileOperation("@read", |path, _| {
     if !files::exists(path) {
+        // A dangling link is a mistake, and not the place for a new file.
+        files::resolve_link(path).context(|| format!("read {}", path.display()))?;
         return Ok(None);
     }
     files::read_bounded(path, FLEET_BYTES_MAX).map(Some)
@@ -280,10 +282,15 @@ impl OutsideReader {
         if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR) {
             return Some(OutsideReader::Service);
         }
-        // The manager has created this record, so its owner is known even while it is stopped.
-        let record = last_path_file(data?);
-        let used = String::from_utf8(READ.run(&record, b"").ok()??).ok()?;
-        let manager = Account::owning(&record).filter(|_| is_same_file(used.as_ref(), path))?;
+        // The manager's user is known even while it is stopped, from this record or its directory.
+        let data = data?;
+        let record = last_path_file(data);
+        let used = READ.run(&record, b"").ok().flatten();
+        if used.is_some_and(|used| !is_same_file(Path::new(&*String::from_utf8_lossy(&used)), path))
+        {
+            return None;
+        }
+        let manager = Account::owning(&record).or_else(|| Account::owning(data))?;
         let file = Account::owning(path)?;
         // Root's group is usually what `chown -R USER` has left behind.
         let shares_group = manager.gid == file.gid && manager.gid != 0;
@@ -311,9 +318,9 @@ impl OutsideReader {
     fn remedy(self, path: &Path) -> String {
         let path = path.display();
         match self {
-            OutsideReader::Service => "write ${NAME} instead (${env:NAME} in a path or body), in \
-                                       single quotes, and set NAME in the service's environment"
-                .to_string(),
+            OutsideReader::Service => "write ${NAME} instead, in single quotes, and set NAME in the \
+                                       service's environment; a path or body takes ${env:NAME}, and \
+                                       an alert program reads the variable itself".to_string(),
             OutsideReader::User(Account { uid, gid }) => {
                 let group = if gid == 0 { "GROUP".to_string() } else { gid.to_string() };
                 format!(

@@ -112,6 +112,8 @@ check "without the manager, root adds a target" manager add more=127.0.0.1:23
 chown root:root "$dir/etc/fleet.json"
 chmod 644 "$dir/etc/fleet.json"
 check "a secret that would lock the manager out is refused" says "chgrp $service" sh -c "! '$release/tcpmon-manager' set alert:chat webhook=http://127.0.0.1:9/topic --data '$dir/data' 2>&1"
+mkdir "$dir/unused" && chown $service:$service "$dir/unused"
+check "also before the manager's first start" not "$release/tcpmon-manager" set alert:chat webhook=http://127.0.0.1:9/topic --config "$dir/etc/fleet.json" --data "$dir/unused"
 check "a possible secret draws a warning" says "readable by all users" sh -c "'$release/tcpmon-manager' add 'list=http://127.0.0.1:9/?page=2' --data '$dir/data' 2>&1"
 check "the fleet file stays readable" [ "$(stat -c %a "$dir/etc/fleet.json")" = 644 ]
 chgrp $service "$dir/etc/fleet.json"

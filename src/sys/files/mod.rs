@@ -136,7 +136,7 @@ pub fn write_unsynced(path: &Path, bytes: &[u8]) -> Result<()> {
 
 /// Returns the file that a write to `path` replaces: its target if it is a symlink, and otherwise
 /// `path` itself. Fails for a link that leads nowhere or belongs to an untrusted user.
-fn resolve_link(path: &Path) -> io::Result<PathBuf> {
+pub(crate) fn resolve_link(path: &Path) -> io::Result<PathBuf> {
     let Ok(target) = fs::read_link(path) else { return Ok(path.to_path_buf()) };
     let resolved = fs::canonicalize(path).map_err(|cause| {
         let cause = tidy_os_message(&cause.to_string());
