@@ -106,7 +106,7 @@ fn commit(
     let mut file = disk::create_new(temp, path, mode)?;
     for name in disk::names(parent_dir(path)).unwrap_or_default() {
         if is_temp_name_for(&name, path) && !temp.ends_with(&name) {
-            let _ = disk::remove(&path.with_file_name(name));
+            let _ = super::remove(&path.with_file_name(name));
         }
     }
     let is_unchanged = (!exists(path) && before.is_empty())
