@@ -230,6 +230,16 @@ impl AlertRule {
         Ok(())
     }
 
+    /// Returns a warning if a webhook's URL or headers have a placeholder, which is sent as it is.
+    pub(crate) fn placeholder_warning(&self) -> Option<String> {
+        let is_in_url =
+            matches!(&self.way, DeliveryMethod::Webhook { url, .. } if url.source().contains("{{"));
+        let is_in_header = self.headers.iter().any(|header| header.value.source().contains("{{"));
+        let key = if is_in_url { "webhook" } else { is_in_header.then_some("headers")? };
+        let remedy = "placeholders are only replaced in \"body\"";
+        Some(format!("alert {}: {{{{…}}}} in \"{key}\" is sent literally; {remedy}", self.name))
+    }
+
     /// Returns the webhook's payload format, or `None` if the receiver is not a webhook.
     pub fn form(&self) -> Option<&PayloadFormat> {
         match &self.way {

@@ -54,9 +54,9 @@ const BURST_WAIT: Duration = Duration::from_secs(80);
 /// How long a site's problem waits at least, unless `group_wait` is shorter. That is enough for an
 /// agent to replace a dead connection, and for other sites that fail with it to be noticed.
 const SITE_WAIT_MIN: Duration = Duration::from_secs(5);
-/// The time per event between the messages to a service that limits their size. PagerDuty accepts
-/// 120 events a minute.
-const EVENT_INTERVAL: Duration = Duration::from_millis(500);
+/// The pause after a message with as many events as its format allows. For PagerDuty that is 20,
+/// and it accepts 120 a minute.
+const FULL_MESSAGE_WAIT: Duration = Duration::from_secs(10);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The progress of the message in [`ReceiverState::in_flight`].
@@ -86,8 +86,8 @@ pub struct Receiver {
     /// When the current `group_wait` period ends. Changes during this period are collected into one
     /// message.
     due_at: Wall,
-    /// When the last large message (one with at least [`BURST_MIN`] events) was created.
-    burst_at: Option<Wall>,
+    /// The end of the pause that follows a large message.
+    paused_until: Option<Wall>,
     delivery: Delivery,
     /// Whether the message in flight was no longer true when the state was last observed.
     is_overtaken: bool,
@@ -205,7 +205,7 @@ impl Receiver {
             self.save_at = Some(now);
             // The changes of the old message have waited already.
             self.waiting_since = Some(now.before(self.rule.group_wait));
-            self.burst_at = None;
+            self.paused_until = None;
         }
         if self.delivery != Delivery::Idle {
             return;
@@ -335,16 +335,17 @@ impl Receiver {
             self.state.label_events(&mut message, &self.routing);
         }
         let now = message.at;
-        if message.events.len() >= BURST_MIN {
-            self.burst_at = Some(now);
-        }
         self.save_at = Some(now);
         // Start the next `group_wait` period now, so that it overlaps with this delivery.
         self.waiting_since = Some(now);
+        // Services with incidents group events themselves.
+        let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         if message.events.len() >= self.rule.events_max() {
-            // The changes that did not fit have waited already, and only the rate limit delays them.
-            let pause = EVENT_INTERVAL * self.rule.events_max() as u32;
-            self.waiting_since = Some(now.after(pause).before(self.rule.group_wait));
+            // The changes that did not fit have waited already, so only the rate limit delays them.
+            self.waiting_since = Some(now.before(self.rule.group_wait));
+            self.paused_until = Some(now.after(FULL_MESSAGE_WAIT));
+        } else if groups_bursts && message.events.len() >= BURST_MIN {
+            self.paused_until = Some(now.after(BURST_WAIT));
         }
         let incidents = self.state.incidents_after(&message.events, review);
         self.state.put_in_flight(message, last_outage_no, incidents);
@@ -365,9 +366,6 @@ impl Receiver {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // After a message with many events, delay the next message so that it can include the rest
-        // of the burst. Skip this for services such as PagerDuty, which group events themselves.
-        let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
         self.due_at = since.after(self.rule.group_wait);
         // A site's problem is noticed long after it began, so count its wait from the beginning.
         for change in differences.iter().filter(|change| change.subject.is_site()) {
@@ -376,11 +374,8 @@ impl Receiver {
                 self.due_at = self.due_at.min(outlasted_at.max(since.after(SITE_WAIT_MIN)));
             }
         }
-        if let Some(burst_at) = self.burst_at.filter(|_| groups_bursts) {
-            self.due_at = self.due_at.max(burst_at.after(BURST_WAIT));
-        }
-        if let Some(quiet_until) = self.quiet_until(now) {
-            self.due_at = self.due_at.max(quiet_until);
+        for until in self.paused_until.into_iter().chain(self.quiet_until(now)) {
+            self.due_at = self.due_at.max(until);
         }
         now < self.due_at
     }
@@ -409,7 +404,7 @@ impl Receiver {
         if let Delivery::Waiting { until } = &mut self.delivery {
             times.push(until);
         }
-        times.extend(&mut self.burst_at);
+        times.extend(&mut self.paused_until);
         times.extend(&mut self.waiting_since);
         times.extend(&mut self.save_at);
         for time in times {

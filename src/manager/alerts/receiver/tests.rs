@@ -785,13 +785,16 @@ fn a_receiver_that_asks_for_a_pause_gets_it() {
 fn pagerduty_gets_many_problems_in_several_messages() {
     let body = PayloadFormat::PagerDuty;
     let way = DeliveryMethod::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
-    let mut play = Play::new(AlertRule { way, ..waiting(30) });
-    (0..45).for_each(|no| play.change(&format!("t{no} down")));
-    play.until(100);
-    play.change("db down");
-    play.until(200);
-    let tries = play.tries.iter().map(|(second, message)| (*second, message.events.len()));
-    assert_eq!(tries.collect::<Vec<_>>(), [(31, 20), (41, 20), (51, 5), (131, 1)]);
+    for (problem, first) in [("t{no} down", 31), ("agent{no} away", 30)] {
+        let mut play = Play::new(AlertRule { way: way.clone(), ..waiting(30) });
+        (0..45).for_each(|no| play.change(&problem.replace("{no}", &no.to_string())));
+        play.until(100);
+        play.change("db down");
+        play.until(200);
+        let tries = play.tries.iter().map(|(second, message)| (*second, message.events.len()));
+        let expected = [(first, 20), (first + 10, 20), (first + 20, 5), (131, 1)];
+        assert_eq!(tries.collect::<Vec<_>>(), expected);
+    }
 }
 
 #[test]
