@@ -18,13 +18,18 @@ pub(crate) fn percent_decode(text: &str) -> Option<String> {
 
 /// Like [`percent_decode`], but keeps a `%` that does not start an escape, as browsers do.
 pub(crate) fn percent_decode_leniently(text: &str) -> Option<String> {
+    percent_decode(&escape_stray_percents(text))
+}
+
+/// Encodes each `%` that does not start an escape.
+pub(super) fn escape_stray_percents(text: &str) -> String {
     let mut parts = text.split('%');
     let mut escaped = parts.next().unwrap_or_default().to_string();
     for part in parts {
         let is_escape = part.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
         escaped.extend([if is_escape { "%" } else { "%25" }, part]);
     }
-    percent_decode(&escaped)
+    escaped
 }
 
 /// Percent-encodes every byte that is not visible ASCII, because such bytes can't appear in an HTTP

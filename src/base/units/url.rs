@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::HostPort;
+use super::percent::escape_stray_percents;
 
 /// Maximum length of a URL, in bytes.
 pub const URL_LEN_MAX: usize = 2048;
@@ -52,6 +53,11 @@ impl HttpUrl {
     /// Returns the scheme, host and port. Unlike a webhook's path, these are safe to display.
     pub fn origin(&self) -> String {
         HttpUrl { target: "".into(), ..self.clone() }.to_string()
+    }
+
+    /// Returns the URL in a form that stricter parsers than a browser's accept.
+    pub(crate) fn to_link(&self) -> String {
+        escape_stray_percents(&self.to_string())
     }
 
     /// Returns the host, and the port unless it is the default, as in a `Host` header.

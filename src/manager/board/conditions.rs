@@ -705,7 +705,7 @@ mod tests {
     #[test]
     fn an_event_links_to_its_target_or_site_if_there_is_one() {
         let mut play = Play::new(&["a"], &["web"], MAJORITY);
-        play.fleet.page.url = "https://example.org/status".parse().ok();
+        play.fleet.page.url = "https://example.org/100%/a%20b".parse().ok();
         play.show(0);
         for (subject, path) in [
             (web(), "target/web"),
@@ -719,7 +719,7 @@ mod tests {
             let fine = Condition::Fine.since(at(1));
             let event = BoardView { board: &play.board, now: at(1) }
                 .event(Change::new(subject, fine, fine));
-            assert_eq!(event.url, Some(format!("https://example.org/status/{path}")));
+            assert_eq!(event.url, Some(format!("https://example.org/100%25/a%20b/{path}")));
         }
     }
 }

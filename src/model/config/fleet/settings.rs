@@ -126,7 +126,7 @@ pub struct PageSettings {
 impl PageSettings {
     /// Returns the address of the page at the relative `path`, or `None` without a `url`.
     pub(crate) fn link_to(&self, path: &str) -> Option<String> {
-        Some(format!("{}/{path}", self.url.as_ref()?.to_string().trim_end_matches('/')))
+        Some(format!("{}/{path}", self.url.as_ref()?.to_link().trim_end_matches('/')))
     }
 }
 
