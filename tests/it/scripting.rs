@@ -164,3 +164,21 @@ fn validate_prints_json_and_can_do_without_secrets() {
     write_agent("");
     validate(&["--no-secrets"]).code(1).stderr_has("key_file");
 }
+
+#[test]
+fn validate_warns_about_placeholders_outside_the_body() {
+    let site = Site::new(1);
+    for (keys, key) in [
+        (r#""webhook":"http://h/t0ken?text={{text}}""#, Some("webhook")),
+        (r#""webhook":"http://h/","headers":{"Title":"{{subject}}"}"#, Some("headers")),
+        (r#""webhook":"http://h/","body":"{{text}}""#, None),
+    ] {
+        let text = format!(r#"{{"alerts":[{{"name":"sms",{keys}}}]}}"#);
+        fs::write(site.path("fleet.json"), text).unwrap();
+        let done = run(program("tcpmon-manager").arg("validate").arg(site.path("fleet.json")));
+        assert_eq!(done.stdout.contains("is sent literally"), key.is_some(), "{keys}");
+        if let Some(key) = key {
+            done.code(0).stdout_has(&format!("alert sms: {{{{…}}}} in \"{key}\""));
+        }
+    }
+}

@@ -168,7 +168,7 @@ def probes(site):
 within(60, lambda: probes("c2") > 10)
 agents["c2"].kill()
 agents["c2"].wait()
-within(60, lambda: any("c2 away" in text for text in told("c2-phone")))
+within(60, lambda: any("no contact with agent c2" in text for text in told("c2-phone")))
 join(2, "c2", "new-pi")
 check("a dead agent is replaced, and its devices are up again", all_up(SITES), states())
 report = json.loads(manager("report", "--json", "group:c2"))
@@ -176,7 +176,7 @@ check("its history goes on", probes("c2") > 10, report)
 check("nobody else has probed its devices", {a["name"] for t in report["targets"] for a in t["agents"]} == {"c2"}, report)
 
 ip("-n", f"{MINE}-office", "link", "set", "c3", "down")
-check("a line fails: its customer is told", within(60, lambda: any("c3 away" in text for text in told("c3-phone"))), told("c3-phone"))
+check("a line fails: its customer is told", within(60, lambda: any("no contact with agent c3" in text for text in told("c3-phone"))), told("c3-phone"))
 ip("-n", f"{MINE}-office", "link", "set", "c3", "up")
 check("and when it is back", within(90, lambda: any("c3 is back" in text for text in told("c3-phone"))), told("c3-phone"))
 

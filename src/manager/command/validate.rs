@@ -91,6 +91,7 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     warnings.extend(fleet.window_zone_warnings());
     warnings.extend(scheme_warnings(bytes));
     warnings.extend(environment_warnings(&fleet));
+    warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
     warnings.extend(fleet.credential_warnings(&environment::variable));
     if !args.flag(NO_SECRETS) {
         warnings.extend(tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()));
