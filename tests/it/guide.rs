@@ -221,7 +221,7 @@ fn follow(names: &[&str]) -> usize {
         let (language, block) = block.split_once('\n').unwrap();
         match language {
             "json" => session.edit(block),
-            "sh" if block.starts_with("for ") => run += usize::from(session.command(block)),
+            "sh" if block.ends_with("\ndone") => run += usize::from(session.command(block)),
             "sh" => run += block.lines().filter(|line| session.command(line)).count(),
             _ => {}
         }
@@ -238,21 +238,21 @@ fn every_command_of_the_guide_works() {
 #[test]
 fn the_month_end_routine_writes_each_customers_report_and_names_the_unfinished() {
     let guide = document("docs/guide.md");
-    let routine = guide.split("```").find_map(|block| block.strip_prefix("sh\nfor group in"));
-    let routine = format!("for group in{}", routine.unwrap());
+    let routine = guide.split("```").find_map(|block| block.strip_prefix("sh\nmonth=2026-11\n"));
+    let routine = |month: &str| format!("month={month}\n{}", routine.unwrap());
     let session = Session::new();
     let fleet = r#"{"groups": [{"name": "bakery", "title": "The Bakery"}], "targets": ["own 127.0.0.1:1",
         {"name": "till", "address": "127.0.0.1:2", "group": "bakery"},
         {"name": "files", "address": "127.0.0.1:3", "group": "lawyer"}]}"#;
     fs::write(session.path("fleet.json"), fleet).unwrap();
 
-    // The fleet is new, so it had no customers last month.
-    assert_eq!(run(&mut session.shell(&routine)).code(0).stdout, "");
-    let unfinished = run(&mut session.shell(&routine.replace("--month last", "--month this")));
+    // The fleet is new, so it had no customers long ago.
+    assert_eq!(run(&mut session.shell(&routine("2020-11"))).code(0).stdout, "");
+    let unfinished = run(&mut session.shell(&routine("this")));
     assert_eq!(unfinished.code(0).stdout, "bakery is not final yet\nlawyer is not final yet\n");
     for (group, heading, other) in [("bakery", "The Bakery", "files"), ("lawyer", "lawyer", "till")]
     {
-        let report = fs::read_to_string(session.path(&format!("report-{group}.html"))).unwrap();
+        let report = fs::read_to_string(session.path(&format!("report-this-{group}.html"))).unwrap();
         assert!(report.contains(&format!("<h1>{heading}</h1>")), "{report}");
         assert!(!report.contains(&format!(">{other}<")), "{report}");
     }
