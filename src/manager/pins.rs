@@ -29,7 +29,7 @@ pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
     let saved = file(data).read().inspect_err(|error| log::line(error));
     let mut placements: Placements = saved.unwrap_or_default().unwrap_or_default();
     placements.adopt(fleet);
-    placements.locate(fleet, lans().as_deref(), &|_| None);
+    placements.locate(fleet, None, &|_| None);
     fleet.assign(Some(&placements));
 }
 
@@ -38,7 +38,9 @@ pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
 pub(crate) fn foresee(bytes: &[u8], fleet: &Fleet) -> Placements {
     let saved = json::parse(bytes).ok().and_then(|value| Placements::read(&value).ok());
     let mut placements = saved.unwrap_or_default();
-    placements.locate(fleet, lans().as_deref(), &|_| None);
+    // The manager's own view counts, because a command may run in another container.
+    let lans = if placements.lans.is_empty() { lans() } else { None };
+    placements.locate(fleet, lans.as_deref(), &|_| None);
     placements
 }
 

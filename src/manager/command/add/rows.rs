@@ -97,7 +97,7 @@ impl AddOutcome {
         hints.extend(self.remedies.iter().map(|remedy| remedy.to_string()));
         for (scheme, names) in &self.port_only {
             let names = format_list(names, LISTED_NAMES_MAX);
-            hints.push(format!("{names}: there is no check for {scheme}://, so this only checks that the TCP port is open"));
+            hints.push(format!("{names}: there is no check for {scheme}://, so this becomes a TCP check, which only connects to the port"));
         }
         if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
             hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));
@@ -148,7 +148,10 @@ impl fmt::Display for AddOutcome {
             write!(f, "\n{hint}")?;
         }
         if let Some(site) = self.sites.first() {
-            write!(f, "\nto probe from one site only, add --group {site}")?;
+            write!(
+                f,
+                "\nto probe from one site only, use --group {site}, or run: set NAME group={site}"
+            )?;
             if self.sites.len() > 1 {
                 write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
             }

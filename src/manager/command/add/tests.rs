@@ -148,8 +148,8 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
     let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
-    let everywhere = "\nc8-nas: probed by pi, because it names no agents\n\
-         to probe from one site only, add --group c3 (other sites: c7)\n\
+    let everywhere = "\nc8-nas: probed by pi, because it is not limited to certain agents\n\
+         to probe from one site only, use --group c3, or run: set NAME group=c3 (other sites: c7)\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     for (group, is_named, expected) in [
         ("c3", false, format!("1 added, 0 already present\nnew: nas\nnas: {by_group} c3 says so")),
@@ -484,7 +484,7 @@ fn a_scheme_is_refused_if_it_needs_udp_and_explained_if_it_only_connects() {
         assert!(["UDP", "https", "ping", "dns"].iter().all(|word| error.contains(word)), "{error}");
     }
     for address in ["mqtt://h", "rtsp://h:554/live"] {
-        assert!(add(address).unwrap().contains("TCP port is open"), "{address}");
+        assert!(add(address).unwrap().contains("becomes a TCP check"), "{address}");
     }
     for address in ["tcp://h:514", "tls://h", "ssh://h", "https://h/?next=snmp://h"] {
         assert_eq!(add(address), Ok(String::new()), "{address}");

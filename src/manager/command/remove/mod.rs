@@ -103,20 +103,13 @@ fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result<PathBuf> {
 
 /// Returns the lines that say how to undo a removal, and what that can't restore.
 fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
-    let mut lost = Vec::new();
-    if !removed.targets.is_empty() {
-        lost.push("the results that are missed in the meantime");
-    }
-    if !revoked_urls(removed).is_empty() {
-        lost.push("the revoked URLs (each heartbeat gets a new one)");
-    }
-    if !removed.locked_out.is_empty() {
-        lost.push("the revoked keys (invite each agent again)");
-    }
     let [copy, path] = [copy, path].map(shell_word);
     let mut text = format!("to undo this before the next edit, run: cp {copy} {path}\n");
-    if !lost.is_empty() {
-        text += &format!("that can't restore {}\n", lost.join(" or "));
+    if !revoked_urls(removed).is_empty() {
+        text += "that can't restore a revoked URL: the heartbeat gets a new one\n";
+    }
+    if !removed.targets.is_empty() {
+        text += "the history is kept, but has no results for the time in between\n";
     }
     text
 }
@@ -135,8 +128,7 @@ pub(super) fn revoked_urls(removed: &Removed) -> Vec<Name> {
 }
 
 fn write_removed(o: &mut Object<'_>, removed: &Removed) {
-    let revoked = [revoked_urls(removed), removed.locked_out.clone()].concat();
-    o.field("removed", &removed.names()).field("revoked", &revoked);
+    o.field("removed", &removed.names()).field("revoked", &revoked_urls(removed));
 }
 
 /// Returns the lines that confirm a removal from the fleet file at `path`.
@@ -149,10 +141,12 @@ fn describe_removal(path: &Path, removed: &Removed) -> String {
     if removed.others.is_empty() {
         text += &format!(" ({})", pluralize(removed.targets.len(), "target"));
     }
-    for (what, names) in [("URL", &revoked_urls(removed)), ("key", &removed.locked_out)] {
-        if !names.is_empty() {
-            text += &format!("\nrevoked the {what} of {}", format_list(names, REMOVED_NAMES_MAX));
-        }
+    let revoked = revoked_urls(removed);
+    if !revoked.is_empty() {
+        text += &format!("\nrevoked the URL of {}", format_list(&revoked, REMOVED_NAMES_MAX));
+    }
+    if !removed.locked_out.is_empty() {
+        text += &format!("\nlocked out: {}", format_list(&removed.locked_out, REMOVED_NAMES_MAX));
     }
     text + "\n"
 }

@@ -227,7 +227,9 @@ impl Fleet {
         let dependents = self.probed_only_by(name);
         if !dependents.is_empty() {
             let dependents = dependents.join(", ");
-            return Err(format!("only {name} probes {dependents}: change their \"agents\" first"));
+            return Err(format!(
+                "only {name} probes {dependents}: first choose another agent, with: set NAME agents=AGENT"
+            ));
         }
         let is_only_agent =
             matches!(&self.agents[..], [only] if only.name == *name && !only.is_implied);

@@ -106,7 +106,8 @@ fn unanswered_warning(
     sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
 ) -> Option<String> {
     let mut outcomes = fleet.agents.iter().map(|agent| sighting(target, &agent.name).outcome);
-    let has_other_sites = fleet.agents.iter().any(|agent| !target.probed_by(&agent.name));
+    let has_other_sites =
+        fleet.agents.iter().chain(&fleet.invited).any(|agent| !target.probed_by(&agent.name));
     (has_other_sites && outcomes.any(|outcome| outcome == Outcome::Unanswered)).then(|| {
         format!(
             "{name}: {} has never answered in the manager's network; if the device is at another \
@@ -148,7 +149,7 @@ impl Roster<'_> {
             }
         }
         if reasons.is_empty() {
-            reasons.push("it names no agents".to_string());
+            reasons.push("it is not limited to certain agents".to_string());
         }
         reasons
     }
@@ -246,7 +247,7 @@ impl Placement {
             }
             Stage::Unanswered => format!("{subject} has answered none of them yet"),
             _ => format!(
-                "{subject} could be in any of their networks; the first to get an answer keeps it"
+                "{subject} has not answered yet; once it does, only the agents in its network keep probing it"
             ),
         })
     }

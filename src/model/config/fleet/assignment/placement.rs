@@ -169,8 +169,8 @@ pub(crate) struct Placements {
     /// The placement with which an address in the manager's LAN starts. Its holders are the agents
     /// that last connected from that LAN.
     pub(super) home: Placement,
-    /// The manager's IPv4 LANs, as far as they are known. They are not saved.
-    pub(super) lans: Vec<Cidr>,
+    /// The manager's IPv4 LANs, as far as they are known.
+    pub(crate) lans: Vec<Cidr>,
     /// The addresses that agents outside the manager's LAN have as anchors. They are not saved.
     pub(super) anchored_elsewhere: HashSet<String>,
 }
@@ -261,7 +261,7 @@ pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
 }
 
 /// One entry of the saved list. An entry without an address marks the list as written by a release
-/// that has these rules, and its `holders` are the agents in the manager's LAN.
+/// that has these rules, and has the manager's `lans`, and the agents in them as `holders`.
 #[derive(Default)]
 struct Saved {
     address: String,
@@ -274,11 +274,13 @@ struct Saved {
     kept: Vec<Name>,
     kept_groups: Vec<Name>,
     is_unconfirmed: bool,
+    lans: Vec<Cidr>,
 }
 
 object_fields!(Saved: address, agents, stage, holders or Vec::<Name>::new(),
     rivals or Vec::<Name>::new(), private_for or Vec::<Name>::new(), kept or Vec::<Name>::new(),
-    public_for or Vec::<Name>::new(), kept_groups or Vec::<Name>::new(), is_unconfirmed or false);
+    public_for or Vec::<Name>::new(), kept_groups or Vec::<Name>::new(), is_unconfirmed or false,
+    lans or Vec::<Cidr>::new());
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
@@ -295,11 +297,13 @@ impl Field for Placements {
                 kept,
                 kept_groups,
                 is_unconfirmed,
+                lans,
             } = saved;
             let placement = match stage {
                 _ if address.is_empty() => {
                     placements.is_current = stage.is_some();
                     placements.home = Placement::in_lan(holders);
+                    placements.lans = lans;
                     continue;
                 }
                 Some(stage) => Placement {
@@ -340,11 +344,13 @@ impl Field for Placements {
                 kept: placement.kept,
                 kept_groups: placement.kept_groups,
                 is_unconfirmed: placement.is_unconfirmed,
+                lans: Vec::new(),
             });
         }
         if self.is_current {
             let holders = self.home.holders.clone();
-            list.push(Saved { stage: Some(Stage::Pinned), holders, ..Saved::default() });
+            let lans = self.lans.clone();
+            list.push(Saved { stage: Some(Stage::Pinned), holders, lans, ..Saved::default() });
         }
         list.write(out);
     }

@@ -211,6 +211,19 @@ fn an_address_in_the_managers_lan_stays_there_even_if_it_never_answers() {
 }
 
 #[test]
+fn commands_learn_the_managers_lan_from_the_saved_list() {
+    let mut play = Play::new(NAS);
+    play.placements.adopt(&play.fleet);
+    play.enter_lan();
+    let text = play.placements.json();
+    let mut saved = Placements::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
+    let mut fleet = Play::new(r#""tv 192.168.1.11:80""#).fleet;
+    saved.locate(&fleet, None, &|_| None);
+    fleet.assign(Some(&saved));
+    assert_eq!(probers(&fleet), "attic local");
+}
+
+#[test]
 fn the_managers_lan_yields_to_existing_places_and_to_anchors() {
     let mut play = Play::new(NAS);
     play.see("x+x.x");

@@ -12,7 +12,7 @@ use crate::model::config::{Contact, Fleet, FleetTarget};
 pub(crate) struct Removed {
     pub targets: Vec<FleetTarget>,
     pub others: Vec<Selector>,
-    /// The removed agents that had joined with an invitation, and now need a new one.
+    /// The removed agents that connect to the manager, which refuses them from now on.
     pub locked_out: Vec<Name>,
 }
 
@@ -74,7 +74,7 @@ impl Fleet {
         for agent in entries.iter().filter(|entry| entry.section == Section::Agent) {
             if !self.remove_agent(&agent.name.parse()?)? {
                 return Err(format!(
-                    "{agent} only handles the targets that no other agent may: change their \"agents\" instead"
+                    "{agent} is only there for targets that no other agent may probe: give each of them an agent instead, with: set NAME agents=AGENT"
                 ));
             }
         }
