@@ -9,6 +9,9 @@ use crate::base::units::format_size;
 use crate::model::Name;
 use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
 
+const HEADINGS_HINT: &str =
+    "to have a column used, head it Name, IP, Host, URL, Port, Type or Group";
+
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
 /// [`FLEET_BYTES_MAX`] bytes.
 pub(super) fn read_list(input: impl Read) -> Result<String> {
@@ -43,6 +46,9 @@ pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> R
         outcome.skipped.truncate(1);
     } else if !outcome.skipped.is_empty() {
         outcome.skipped.extend(outcome.ignored.iter().cloned());
+        if !outcome.ignored.is_empty() {
+            outcome.skipped.push(HEADINGS_HINT.to_string());
+        }
         outcome.skipped.extend(outcome.remedies.iter().map(|remedy| remedy.to_string()));
     }
     if outcome.skipped.is_empty() {

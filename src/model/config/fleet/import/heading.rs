@@ -42,7 +42,7 @@ const WORDS: [(Role, &str); 15] = [
     (Role::HostName, "hostname fqdn dnsname dnshostname computername servername rechnername"),
     (Role::Host, "host hosts server computer rechner domain хост"),
     (Role::Url, "url uri endpoint"),
-    (Role::Port, "port ports remoteport tcp puerto porta poort порт 端口 ポート"),
+    (Role::Port, "port ports remoteport tcp tcpudp tcpudpport puerto porta poort порт 端口 ポート"),
     (Role::Name, "name nom nombre nome naam devicename gerätename имя название 名称"),
     (
         Role::Label,
@@ -61,17 +61,18 @@ const WORDS: [(Role, &str); 15] = [
     (Role::Status, "status state action aktion"),
     (
         Role::PortKind,
-        "external published container remote open listen listening management number nr no web http https ssh rdp smb",
+        "external published container remote open listen listening management number nr no web http https ssh rdp smb db database app application admin ui api monitored",
     ),
     (
         Role::Foreign,
-        "gateway gw standardgateway passerelle шлюз dns mac mask netmask subnet switch patch firmware version source src quelle proxy email user idrac ilo ipmi bmc",
+        "gateway gw router standardgateway passerelle шлюз dns mac mask netmask subnet switch patch firmware version source src quelle proxy email user idrac ilo ipmi bmc",
     ),
 ];
 
 impl Role {
     pub fn of(heading: &str) -> Role {
         let text = heading.to_lowercase().replace(|char: char| char.is_ascii_digit(), "");
+        let text = text.replace("dns name", "fqdn");
         let words: Vec<&str> = text.split(|char: char| !char.is_alphabetic()).collect();
         let mut roles = vec![Role::of_word(&words.concat())];
         if roles == [Role::Unknown] {

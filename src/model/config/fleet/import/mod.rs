@@ -33,8 +33,8 @@ use crate::model::{CheckKind, Name, TargetAddress};
 /// Status values that mark a port as blocked in a table of firewall rules.
 const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
 /// Words that appear in host columns but are not host names.
-const HOST_PLACEHOLDERS: [&str; 10] =
-    ["all", "any", "none", "tbd", "dhcp", "dynamic", "unknown", "total", "sum", "summe"];
+const HOST_PLACEHOLDERS: [&str; 11] =
+    ["all", "any", "none", "tbd", "dhcp", "auto", "dynamic", "unknown", "total", "sum", "summe"];
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -247,14 +247,17 @@ fn split_lines(list: &str) -> Vec<&str> {
 }
 
 /// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
-/// a number (`rack #2`), or is followed by a column separator, as in the table header `# | Host`.
+/// a number (`rack #2`), or is part of a row, as in `# | Host` or `rack #A,10.0.0.7`.
 fn strip_comment(line: &str) -> &str {
     for (offset, _) in line.match_indices('#') {
         let before = &line[..offset];
         let after = line[offset + 1..].trim_start_matches(' ');
         let is_inside_word = before.ends_with(|c: char| !c.is_whitespace());
         let is_data = after.starts_with(|c: char| c.is_ascii_digit() || ",;\t|".contains(c));
-        if !is_inside_word && !is_data {
+        let is_in_cell = !before.trim().is_empty()
+            && !line[offset..].starts_with("# ")
+            && after.contains([',', ';', '\t', '|']);
+        if !is_inside_word && !is_data && !is_in_cell {
             return before;
         }
     }

@@ -30,18 +30,21 @@ impl<'a> Table<'a> {
 
         let mut cells: Vec<Cell> = headings.iter().map(|text| Cell::in_column(text, "")).collect();
         for index in 1..cells.len() {
-            let follows_switch = cells[index - 1].heading.eq_ignore_ascii_case("switch");
-            if follows_switch && cells[index].heading.eq_ignore_ascii_case("port") {
+            // In `Switch, Port` or `Patch panel, Port`, the port is a socket.
+            let previous = cells[index - 1].heading.to_lowercase();
+            let has_sockets = matches!(&*previous, "switch" | "switch name" | "patch panel");
+            if has_sockets && cells[index].heading.eq_ignore_ascii_case("port") {
                 cells[index].role = Role::Foreign;
             }
         }
         let known = cells.iter().filter(|cell| cell.role != Role::Unknown).count();
         let has = |role| cells.iter().any(|cell| cell.role == role);
-        let has_several = known > 1 && (!is_in_table || has(Role::Name) || has(Role::Url));
+        let is_unmistakable = has(Role::Name) || has(Role::Ip) || has(Role::Url);
+        let is_header =
+            if is_in_table { known > 1 && is_unmistakable } else { known > 1 || has(Role::Ip) };
         // Words that are separated by single spaces could be a sentence.
         let is_tabular = separator != ' ' || line.contains("  ") || known == cells.len();
-        let is_header = is_tabular && (has_several || has(Role::Ip));
-        is_header.then_some(Table { header: line, separator, previous: cells })
+        (is_header && is_tabular).then_some(Table { header: line, separator, previous: cells })
     }
 
     /// Returns the cells of `line`, or `None` if it doesn't have the shape of a row.
