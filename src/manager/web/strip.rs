@@ -21,8 +21,8 @@ const RECENT_BARS: usize = 30;
 /// The lengths of such a bar in seconds. Beyond the last one, the history fills half of the hourly
 /// bars.
 const RECENT_BAR_SECONDS: [u64; 9] = [10, 30, 60, 120, 240, 720, 1_440, 2_880, 5_400];
-/// The distance between the bars of runs, in pixels.
-const RUN_PITCH: usize = 10;
+/// The distance between the bars of runs, in pixels. It leaves room for their label on a phone.
+const RUN_PITCH: usize = 6;
 /// How far the stored history may be behind the live state.
 const HISTORY_LAG: Duration = Duration::from_secs(30);
 
@@ -173,17 +173,16 @@ pub fn run_strip(runs: &[RunResult], is_unobserved: bool) -> Html {
     // A deadline that passed without a check-in has a bar, but is not a run.
     let count_of = |result| runs.iter().filter(|run| **run == result).count();
     let mut label = pluralize(runs.len() - count_of(RunResult::Missed), "run");
-    for result in [RunResult::Failed, RunResult::Missed] {
-        if let count @ 1.. = count_of(result) {
-            label += &format!(", {count} {}", result.word());
-        }
+    if let missed @ 1.. = count_of(RunResult::Missed) {
+        label += &format!(", {missed} missed");
     }
     html!(
-        "<svg role=\"img\" aria-label=\"{}\"><text x=\"{}\" y=\"14\">{}</text>{}</svg>",
+        "<svg role=\"img\" aria-label=\"{}, {} failed\"><text x=\"{}\" y=\"14\">{}</text>{}</svg>",
         label,
+        count_of(RunResult::Failed),
         WIDTH - RUN_PITCH * (styles.len() + 1),
         label,
-        paths(&styles, RUN_PITCH, " stroke-dasharray=\"7 3\"")
+        paths(&styles, RUN_PITCH, " stroke-dasharray=\"4 2\"")
     )
 }
 

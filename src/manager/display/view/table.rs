@@ -7,7 +7,8 @@ use crate::base::text;
 use crate::base::units::{format_age, format_latency};
 use crate::manager::board::{Snapshot, TargetStatus};
 use crate::manager::display::locations::{
-    Cell, LocationMatrix, StateClass, class, describe_missing_agents, reason, remarks,
+    Cell, LocationMatrix, StateClass, class, current_latency, describe_missing_agents, reason,
+    remarks,
 };
 use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
@@ -73,7 +74,7 @@ fn add_status_columns(
     });
     if is_wide {
         add_target_column(lines, " LAST", targets, |target| {
-            right_aligned(target.last_us.map(format_latency), 5)
+            right_aligned(current_latency(target).or(target.last_us).map(format_latency), 5)
         });
         add_target_column(lines, "AGENTS", targets, |target| {
             let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();

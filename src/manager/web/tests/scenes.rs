@@ -337,7 +337,7 @@ fn a_heartbeat_has_a_bar_for_each_run() {
     let _time = time::start(1);
     for (situation, texts) in [
         (Situation::MissedBackup, [">3 runs, 1 missed<", "succeeded", "was due"]),
-        (Situation::FailedBackup, [">4 runs, 1 failed<", " failed", "next due"]),
+        (Situation::FailedBackup, ["\"4 runs, 1 failed\"", " failed", "next due"]),
     ] {
         let scene = Scene::new(home, 72, situation);
         assert_has(part(&scene.page("/"), "id=\"t-backup\"", "</tr>"), &texts);
