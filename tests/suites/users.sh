@@ -248,10 +248,32 @@ chown root:$service "$dir/theirs/etc/fleet.json"
 chmod 640 "$dir/theirs/etc/fleet.json"
 check "root's fleet file in another's directory is changed only by that user" says "give it to that user" manager add b=127.0.0.1:2 --config "$dir/theirs/etc/fleet.json"
 chown $stranger "$dir/theirs/etc/fleet.json"
-check "who can" manager add b=127.0.0.1:2 --config "$dir/theirs/etc/fleet.json"
-check "also that keeps owner and mode" [ "$(stat -c %u:%a "$dir/theirs/etc/fleet.json")" = $stranger:640 ]
+check "who must not take it from its group" says "group $service would lose" manager add b=127.0.0.1:2 --config "$dir/theirs/etc/fleet.json"
+chgrp $service "$dir/theirs/etc"
+chmod g+s "$dir/theirs/etc"
+check "and can edit it after the remedy" manager add b=127.0.0.1:2 --config "$dir/theirs/etc/fleet.json"
+check "also that keeps owner, group and mode" [ "$(stat -c %u:%g:%a "$dir/theirs/etc/fleet.json")" = $stranger:$service:640 ]
 (cd "$dir/here" && timeout 3 "$release/tcpmon-manager" serve --config ../etc/fleet.json --data "$dir/theirs/new/data" >/dev/null 2>&1) || :
 check "a new data directory belongs to the owner of the one above it" [ "$(stat -c %u "$dir/theirs/new/data" "$dir/theirs/new" | sort -u)" = $stranger ]
+
+# Edits by a user who can't give the new file its owner or group.
+mkdir -m 777 "$dir/shared"
+cp "$release/tcpmon-manager" "$dir/shared"
+# edit_shared OWNER:GROUP MODE GROUPS: edits such a file as the stranger, who is in GROUPS.
+edit_shared() {
+    rm -f "$dir/shared/fleet.json"
+    echo '{}' >"$dir/shared/fleet.json"
+    chown "$1" "$dir/shared/fleet.json"
+    chmod "$2" "$dir/shared/fleet.json"
+    setpriv --reuid=$stranger --regid=$stranger --groups="$3" "$dir/shared/tcpmon-manager" add a=127.0.0.1:1 \
+        --config "$dir/shared/fleet.json" --data "$dir/shared/data"
+}
+check "an edit doesn't lock out the file's owner" says "user $service would lose" edit_shared $service:61003 660 61003
+check "or its group" says "group $service would lose" edit_shared $stranger:$service 640 $stranger
+check "an owner in the group keeps access" edit_shared "$(id -u nobody):$(id -g nobody)" 660 "$(id -g nobody)"
+check "so does root" edit_shared 0:61003 660 61003
+check "and everybody, if the file is public" edit_shared $service:$service 644 $stranger
+check "a group without access loses none" edit_shared $stranger:$service 600 $stranger
 
 # Files owned by an unrelated user.
 echo '{ "alerts": [ { "name": "x", "run": ["touch", "'"$dir/theirs/ran"'"] } ] }' >"$dir/theirs/fleet.json"

@@ -77,9 +77,13 @@ pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     let file = options.open(path)?;
     let previous = fs::symlink_metadata(old).ok().filter(fs::Metadata::is_file);
     if let Some(previous) = previous.filter(|_| !matches!(mode, FileMode::Owner)) {
+        let permissions = inherited_permissions(&previous, mode);
         #[cfg(unix)]
-        copy_ownership(&file, &previous)?;
-        file.set_permissions(inherited_permissions(&previous, mode))?;
+        {
+            copy_ownership(&file, &previous)?;
+            check_access_is_kept(&file.metadata()?, &previous, &permissions)?;
+        }
+        file.set_permissions(permissions)?;
     }
     Ok(file)
 }
@@ -110,6 +114,45 @@ fn copy_ownership(file: &File, previous: &fs::Metadata) -> io::Result<()> {
         let _ = fchown(file, Some(uid), Some(gid)).or_else(|_| fchown(file, None, Some(gid)));
     }
     Ok(())
+}
+
+/// Fails if a `new` file with `permissions` would lock out the owner or the group of the file that
+/// it replaces, which may be how a service reads it.
+#[cfg(unix)]
+fn check_access_is_kept(
+    new: &fs::Metadata,
+    previous: &fs::Metadata,
+    permissions: &fs::Permissions,
+) -> io::Result<()> {
+    use std::os::unix::fs::{MetadataExt, PermissionsExt};
+    if permissions.mode() & 0o004 != 0 {
+        return Ok(());
+    }
+    let group_can_read = permissions.mode() & 0o040 != 0;
+    let uid = previous.uid();
+    let gid = previous.gid();
+    // Root needs no permission, and its group is usually what `chown USER` has left behind.
+    if new.gid() != gid && gid != 0 && group_can_read {
+        return Err(io::Error::other(format!(
+            "group {gid} would lose access to it, because user {} can't give a file to that group; \
+             give the directory that group with chgrp, and then run chmod g+s on it",
+            new.uid()
+        )));
+    }
+    if new.uid() != uid && uid != 0 && !(group_can_read && is_in_group(uid, new.gid())) {
+        return Err(io::Error::other(format!(
+            "user {uid} would lose access to it, because its owner would change; edit it as that \
+             user, or add that user to the file's group"
+        )));
+    }
+    Ok(())
+}
+
+/// Returns whether a user is known to be in a group. The standard library can't look that up.
+#[cfg(unix)]
+fn is_in_group(uid: u32, gid: u32) -> bool {
+    let groups = crate::sys::child_process::output("/usr/bin/id", &["-G", &uid.to_string()]);
+    groups.is_some_and(|groups| groups.split_whitespace().any(|group| group.parse() == Ok(gid)))
 }
 
 fn owner_only(options: &mut OpenOptions) -> &mut OpenOptions {
