@@ -46,7 +46,8 @@ pub trait AlertSource {
     /// Builds the alert event for a change, including a description and the target's status as seen
     /// by each agent.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Like [`AlertSource::event`], but names only the targets and agents in `audience`.
+    /// Like [`AlertSource::event`], but names only the targets and agents in `audience`, and leaves
+    /// out the time before a target joined it.
     fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
         let mut event = self.event(change);
         event.agents.retain(|agent| audience.has_agent(&agent.name));
@@ -151,6 +152,18 @@ impl BoardView<'_> {
             _ => true,
         };
         is_confirmed.then_some(announced)
+    }
+
+    /// Returns whether the subject's target is still in the fleet, possibly under another name, but
+    /// outside `audience`.
+    fn has_left(&self, subject: &Subject, audience: &Selection) -> bool {
+        let (Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name)) =
+            subject
+        else {
+            return false;
+        };
+        let target = self.board.catalogue.holder(name, Wall::LAST);
+        target.is_some_and(|target| target.is_listed() && !audience.has_target(&target.label))
     }
 
     /// Returns the page of the subject's target or site, or the status page if it has neither.
@@ -362,8 +375,13 @@ impl AlertSource for BoardView<'_> {
         self.event_for(change, &Selection::default())
     }
 
-    fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
+    fn event_for(&self, mut change: Change, audience: &Selection) -> AlertEvent {
         let board = self.board;
+        if let Subject::Target(name) | Subject::Locations(name) = &change.subject {
+            for since in [&mut change.was.since, &mut change.is.since] {
+                *since = audience.visible_since(&board.catalogue, name, *since, Wall::LAST);
+            }
+        }
         let change = board.without_gaps(change);
         let names = Names { audience, titles: Some(&board.titles) };
         let text = describe_change(board, &change, names, self.now);
@@ -373,6 +391,10 @@ impl AlertSource for BoardView<'_> {
         event.title = names.title(&event.subject).map(str::to_string);
         if event.is.condition == Condition::Gone {
             event.is_paused = board.is_paused(&event.subject, audience);
+            if self.has_left(&event.subject, audience) {
+                let name = event.subject.name();
+                event.text = format!("{name} is no longer one of this receiver's targets");
+            }
             return event;
         }
         let Some(subject) = board.find_subject(&event.subject) else { return event };

@@ -19,7 +19,7 @@ use crate::model::config::{
     Catalogue, CatalogueTarget, Fleet, FleetTarget, PageSettings, Selection,
 };
 use crate::model::key::Identity;
-use crate::model::maintenance::any_matches;
+use crate::model::maintenance::{Span, any_matches};
 use crate::model::{Name, Wall};
 
 /// The position of a target in the fleet.
@@ -144,26 +144,38 @@ impl DisplayNames {
 
     /// Returns `at`, or the time at which `target` became visible if it wasn't at that time.
     pub(super) fn visible_from(&self, target: &Name, at: Wall) -> Wall {
-        let known = self.fleet.catalogue.listed(target);
-        let hidden = known.filter(|known| !self.part.has_part(known, known.group_at(at)));
-        let visible = hidden.and_then(|known| self.part.spans_of(known).iter().last());
-        visible.map_or(at, |span| span.from.max(at))
+        self.part.visible_since(&self.fleet.catalogue, target, at, Wall::LAST)
     }
 
-    /// Returns the change that `event` reports, under the target's public name. Returns `None` if
-    /// the event is not about a publicly visible target.
-    pub fn public_change(&self, event: &Event) -> Option<Change> {
+    /// Returns the visible part of the change that `event` reports, under the target's public name.
+    /// Returns `None` if the event is not about a publicly visible target.
+    ///
+    /// `uncounted_ms` returns how much of a period doesn't count as a target's downtime.
+    pub fn public_change(
+        &self,
+        event: &Event,
+        uncounted_ms: impl FnOnce(&Name, Span) -> u64,
+    ) -> Option<Change> {
         let mut change = event.change.clone()?;
-        let Subject::Target(target) = &mut change.subject else { return None };
+        let Subject::Target(target) = &change.subject else { return None };
         // Look up the target as it was at the time of the event, because its name or group may have
         // changed since then.
-        let label = match self.fleet.catalogue.holder(target, event.at) {
-            Some(holder) if self.part.has_part(holder, holder.group_at(event.at)) => &holder.label,
-            Some(_) => return None,
-            None => &*target,
-        };
-        *target = self.public_names.get(label)?.clone();
-        Some(change)
+        let catalogue = &self.fleet.catalogue;
+        let holder = catalogue.holder(target, event.at);
+        let is_hidden =
+            |at| holder.is_some_and(|known| !self.part.has_part(known, known.group_at(at)));
+        if is_hidden(event.at) || is_hidden(change.is.since) {
+            return None;
+        }
+        let label = holder.map_or(target, |known| &known.label);
+        let public_name = self.public_names.get(label)?.clone();
+
+        let since = self.part.visible_since(catalogue, label, change.was.since, change.is.since);
+        if since != change.was.since {
+            change.was.since = since;
+            change.uncounted_ms = uncounted_ms(label, change.previous_span());
+        }
+        Some(Change { subject: Subject::Target(public_name), ..change })
     }
 }
 
@@ -300,5 +312,37 @@ mod tests {
             known(DisplayNames::new(fleet.clone().into(), None)),
             [true, false, false, true, true]
         );
+    }
+
+    #[test]
+    fn an_event_covers_only_the_time_in_which_its_target_was_visible() {
+        let mut fleet = Fleet::default();
+        for (at, group) in [(1_000, "a"), (5_000, "b"), (20_000, "a"), (30_000, "b")] {
+            let text = format!(
+                r#"{{"targets":[{{"name":"cam","address":"h:1","group":"{group}"}},
+                {{"name":"x","address":"h:2","group":"a"}}, {{"name":"y","address":"h:3","group":"b"}}]}}"#
+            );
+            let edited = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            fleet = Fleet { catalogue: fleet.catalogue, ..edited };
+            fleet.update_catalogue(Wall(at));
+        }
+        let names = DisplayNames::for_group(&fleet, &"b".parse().unwrap());
+        for (from, until, expected_ms) in [
+            (2_000, 9_000, Some(4_000)),
+            (6_000, 9_000, Some(3_000)),
+            (2_000, 3_000, None),
+            // The recovery was confirmed only after the move.
+            (2_000, 4_900, None),
+        ] {
+            let change = Change::outage("cam".parse().unwrap(), Wall(from), Wall(until));
+            let event =
+                Event { no: 1, at: Wall(until + 500), text: String::new(), change: Some(change) };
+            let shown = names.public_change(&event, |_, _| 0);
+            assert_eq!(
+                shown.map(|change| change.counted().as_millis()),
+                expected_ms,
+                "{from} {until}"
+            );
+        }
     }
 }

@@ -150,8 +150,11 @@ impl View {
         }
         let mut changes = Vec::new();
         for event in events {
-            let change =
-                if is_operator { event.change.clone() } else { names.public_change(&event) };
+            let change = if is_operator {
+                event.change.clone()
+            } else {
+                names.public_change(&event, |target, span| core.board().uncounted_ms(target, span))
+            };
             changes.extend(change.map(|change| (event.at, change)));
         }
 

@@ -329,7 +329,7 @@ impl Comparison<'_> {
         source: &impl AlertSource,
         mut differences: Vec<Change>,
         texts: &HashMap<Subject, String>,
-        mut finished_outages: Vec<AlertEvent>,
+        finished_outages: Vec<AlertEvent>,
     ) -> (Vec<AlertEvent>, Vec<Change>) {
         // Sort new events before reminders.
         differences.sort_by_key(|change| {
@@ -345,11 +345,13 @@ impl Comparison<'_> {
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event_for(change, self.part)).collect();
+        let mut finished_outages: Vec<AlertEvent> = finished_outages
+            .into_iter()
+            .map(|outage| source.event_for(outage.change, self.part))
+            .collect();
         let all_outages = finished_outages.clone();
         finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
-        for outage in finished_outages {
-            events.push(source.event_for(outage.change, self.part));
-        }
+        events.extend(finished_outages);
         for event in &mut events {
             let has_ended = event.was.condition == Condition::Down && event.is.is_fine();
             if has_ended && !event.is_past() && self.is_unheard(event) {

@@ -190,5 +190,38 @@ fn alerts_use_titles_but_only_within_their_audience() {
     let rule = receiver.rule.clone();
     receiver.set_rule(&rule, play.fleet.select(&["gateway".parse().unwrap()]));
     play.set_paused(45, 0, true);
-    assert_eq!(play.message(&mut receiver, 45).unwrap().text(), "db was removed from the fleet");
+    let text = play.message(&mut receiver, 45).unwrap().text();
+    assert_eq!(text, "db is no longer one of this receiver's targets");
+}
+
+#[test]
+fn each_group_is_told_its_own_part_of_an_outage() {
+    let mut play = play();
+    play.edit(1, |fleet| {
+        fleet.targets[0].group = Some(name("old"));
+        fleet.targets[1].group = Some(name("new"));
+    });
+    let select = |play: &Play, pattern: &str| play.fleet.select(&[pattern.parse().unwrap()]);
+    let patterns = ["group:old", "group:new", "d*"];
+    let mut receivers = patterns.map(|pattern| receiver(select(&play, pattern)));
+    let mut texts = |play: &Play, second| {
+        let mut texts = Vec::new();
+        for (receiver, pattern) in receivers.iter_mut().zip(patterns) {
+            receiver.set_rule(&receiver.rule.clone(), select(play, pattern));
+            texts.push(play.message(receiver, second).map(|it| it.text()).unwrap_or_default());
+        }
+        texts
+    };
+    let down = |since| format!("db down from a: connect: timed out; since {since} UTC");
+    let up =
+        |length, since| format!("db up from a after {length}; the problem began at {since} UTC");
+
+    play.rows(10, "a", "++ x+ x+ x+ x+ x+ x+ x+ x+ x+");
+    assert_eq!(texts(&play, 101), [&down("13:47"), "", &down("13:47")]);
+    play.edit(105, |fleet| fleet.targets[0].group = Some(name("new")));
+    play.rows(110, "a", "x+");
+    let left = "db is no longer one of this receiver's targets";
+    assert_eq!(texts(&play, 111), [left, &down("13:48"), ""]);
+    play.rows(120, "a", "++ ++");
+    assert_eq!(texts(&play, 131), ["", &up("15s", "13:48"), &up("1m40s", "13:47")]);
 }

@@ -9,7 +9,7 @@ use std::slice;
 
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
-use super::{CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
+use super::{Catalogue, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 
 use crate::base::json::Field;
 use crate::base::text::closest_match;
@@ -19,7 +19,7 @@ use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::maintenance::{AGENT, GROUP, Pattern, TargetAndGroup, any_matches};
 use crate::model::stats::Spans;
-use crate::model::{Goal, Name};
+use crate::model::{Goal, Name, Wall};
 
 /// An entry of the `groups` section. Targets join a group through their own `group` key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -156,6 +156,24 @@ impl Selection {
         let groups = target.groups().into_iter();
         let selected = groups.filter(|(_, group)| self.has_part(target, *group));
         Spans::new(selected.map(|(span, _)| span).collect())
+    }
+
+    /// Returns when a state of `target` that lasted from `since` to `until` began for this
+    /// selection. That is later than `since` if the target was in another group at first.
+    pub(crate) fn visible_since(
+        &self,
+        catalogue: &Catalogue,
+        target: &Name,
+        since: Wall,
+        until: Wall,
+    ) -> Wall {
+        let known = catalogue.listed(target);
+        let Some(known) = known.filter(|known| !self.has_part(known, known.group_at(since))) else {
+            return since;
+        };
+        let spans = self.spans_of(known);
+        let joined = spans.iter().map(|span| span.from).filter(|from| *from <= until).max();
+        joined.map_or(since, |joined| joined.max(since))
     }
 
     /// Returns whether the target is selected. Targets whose data was hidden by
