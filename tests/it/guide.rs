@@ -252,7 +252,8 @@ fn the_month_end_routine_writes_each_customers_report_and_names_the_unfinished()
     assert_eq!(unfinished.code(0).stdout, "bakery is not final yet\nlawyer is not final yet\n");
     for (group, heading, other) in [("bakery", "The Bakery", "files"), ("lawyer", "lawyer", "till")]
     {
-        let report = fs::read_to_string(session.path(&format!("report-this-{group}.html"))).unwrap();
+        let report =
+            fs::read_to_string(session.path(&format!("report-this-{group}.html"))).unwrap();
         assert!(report.contains(&format!("<h1>{heading}</h1>")), "{report}");
         assert!(!report.contains(&format!(">{other}<")), "{report}");
     }

@@ -16,6 +16,8 @@ const TOKEN_BYTES_MIN: usize = 8;
 pub(crate) enum Written<'a> {
     /// A password, or a user name that has none and may therefore be a token.
     Password(&'a str),
+    /// A user name beside a password. Some services take a token here, and ignore the password.
+    User(&'a str),
     Header {
         name: &'a str,
         value: &'a str,
@@ -29,6 +31,8 @@ pub(crate) enum Written<'a> {
     Url(&'a str),
     /// A URL that lets anybody who knows it post messages.
     Webhook(&'a str),
+    /// The program of an alert, which may have been written together with its arguments.
+    Program(&'a str),
     /// Text of unknown meaning, such as a program's argument or the template of a message.
     Opaque(&'a str),
 }
@@ -43,13 +47,15 @@ impl<'a> Written<'a> {
                 Url::split(url).secrecy().max(Secrecy::Secret)
             }
             Written::Url(url) | Written::Webhook(url) => Url::split(url).secrecy(),
+            Written::User(user) if !may_be_token(user) => Secrecy::None,
+            Written::Program(program) if !program.contains(' ') => Secrecy::None,
             _ if has_variables(&parts) => literal_secrecy(&parts),
             Written::Password("") | Written::Opaque("") => Secrecy::None,
             Written::Password(_) => Secrecy::Credential,
             Written::Header { name, value } => RequestPart::Header { name, value }.secrecy(),
             Written::Body(body) => RequestPart::Body(body).secrecy(),
             Written::Send(bytes) => RequestPart::Send(bytes).secrecy(),
-            Written::Opaque(_) => Secrecy::Possible,
+            Written::User(_) | Written::Program(_) | Written::Opaque(_) => Secrecy::Possible,
         }
     }
 
@@ -65,12 +71,17 @@ impl<'a> Written<'a> {
             Written::Send(bytes) => String::from_utf8_lossy(&hide_sent(bytes)).into_owned(),
             Written::Path(path) => hide_query_values(path),
             Written::Url(url) | Written::Webhook(url) => Url::split(url).shown(),
+            Written::Program(program) => match program.split_once(' ') {
+                Some((first_word, _)) => format!("{first_word} {HIDDEN}"),
+                None => program.to_string(),
+            },
             _ if self.secrecy_in_file() > Secrecy::None => match self.parts() {
                 parts if has_variables(&parts) => format!("{HIDDEN}{}", describe_variables(&parts)),
                 _ => HIDDEN.to_string(),
             },
             Written::Header { value: text, .. }
             | Written::Password(text)
+            | Written::User(text)
             | Written::Body(text)
             | Written::Opaque(text) => text.to_string(),
         }
@@ -82,11 +93,17 @@ impl<'a> Written<'a> {
             Written::Body(text) | Written::Path(text) => FreeText(text).parts(),
             Written::Header { value: text, .. }
             | Written::Password(text)
+            | Written::User(text)
             | Written::Url(text)
             | Written::Webhook(text) => template_parts(text),
-            Written::Send(_) | Written::Opaque(_) => Vec::new(),
+            Written::Send(_) | Written::Program(_) | Written::Opaque(_) => Vec::new(),
         }
     }
+}
+
+fn may_be_token(user: &str) -> bool {
+    let is_address = user.contains('@') || user.contains("%40");
+    user.len() >= TOKEN_BYTES_MIN && !is_address
 }
 
 fn hide_query_values(path: &str) -> String {
@@ -142,11 +159,7 @@ impl<'a> Url<'a> {
             _ if self.scheme.to_ascii_lowercase().starts_with("smtp") => (self.login, ""),
             _ => ("", self.login),
         };
-        let is_address = user.contains('@') || user.contains("%40");
-        let may_be_token = user.len() >= TOKEN_BYTES_MIN && !is_address;
-        let user =
-            if may_be_token { literal_secrecy(&template_parts(user)) } else { Secrecy::None };
-        Written::Password(password).secrecy_in_file().max(user)
+        Written::Password(password).secrecy_in_file().max(Written::User(user).secrecy_in_file())
     }
 
     fn rest_secrecy(&self) -> Secrecy {
@@ -180,6 +193,12 @@ mod tests {
             (Password("pw"), Secrecy::Credential, "***"),
             (Password("${PW}"), Secrecy::None, "${PW}"),
             (Password("a$${PW}"), Secrecy::Credential, "***"),
+            (User("admin"), Secrecy::None, "admin"),
+            (User("me@example.org"), Secrecy::None, "me@example.org"),
+            (User("${LOGIN_NAME}"), Secrecy::None, "${LOGIN_NAME}"),
+            (User("0123-4567"), Secrecy::Possible, "***"),
+            (Program("./notify"), Secrecy::None, "./notify"),
+            (Program("curl -u me:pw"), Secrecy::Possible, "curl ***"),
             (header("Accept", "*/*"), Secrecy::None, "*/*"),
             (header("X-Tenant", "a"), Secrecy::Secret, "***"),
             (header("Authorization", "Bearer ${T}"), Secrecy::None, "Bearer ${T}"),

@@ -207,10 +207,15 @@ pub(crate) fn redact_input(text: &str) -> String {
     }
 }
 
-/// Returns the offset of the value in text such as `password=VALUE` or `X-Api-Key: VALUE`.
+/// Returns the offset of the value in text such as `password=VALUE`, `X-Api-Key: VALUE` or
+/// `{"token":VALUE}`.
 fn secret_value_offset(text: &str) -> Option<usize> {
     let mut at = 0;
     for word in text.split_inclusive([' ', '=', '?', '&']) {
+        let mut json_keys = word.match_indices("\":").map(|(end, mark)| &word[..end + mark.len()]);
+        if let Some(key) = json_keys.find(|key| is_secret_name(key)) {
+            return Some(at + key.len());
+        }
         at += word.len();
         let rest = &text[at..];
         // `keycloak=host:80` is a target, not a secret.

@@ -15,6 +15,7 @@ use std::time::Duration;
 use super::webhook_formats::value;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::Field;
+use crate::base::secret::Written;
 use crate::base::text;
 use crate::base::units::format_duration;
 use crate::model::alert::{Notification, PLACEHOLDERS};
@@ -42,7 +43,7 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
     let Some((program, args)) = argv.split_first() else {
         return Err(Error::new("run: no program was specified"));
     };
-    let error_context = || format!("run {}", text::escape(program));
+    let error_context = || format!("run {}", text::escape(&Written::Program(program).shown()));
     let deadline = clock::mono().after(timeout);
     let mut child = start(program, args, message, dir).context(error_context)?;
     match wait(&mut child, deadline).context(error_context)? {

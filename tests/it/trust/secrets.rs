@@ -29,7 +29,7 @@ enum Expected {
 use Expected::*;
 
 /// An entry, a setting in which `#` stands for the marker, and how it is treated.
-const PLACES: [(&str, &str, Expected); 36] = [
+const PLACES: [(&str, &str, Expected); 38] = [
     ("web", "path=/#", Plain),
     ("web", "headers.User-Agent=#", Plain),
     ("web", "body=#", Plain),
@@ -47,6 +47,7 @@ const PLACES: [(&str, &str, Expected); 36] = [
     ("web", "path=/?a=b&token=#", Secret),
     ("web", "address=https://h/?api_key=#", Secret),
     ("web", "address=https://me:#@h/", Secret),
+    ("web", "address=https://#:X@h/", Secret),
     ("web", "user=#", Secret),
     ("web", "headers.X-Tenant=#", Secret),
     ("web", "headers.Cookie=a=#; b=${B}", Secret),
@@ -60,6 +61,7 @@ const PLACES: [(&str, &str, Expected); 36] = [
     ("alert:hook", r##"body={"key": "#", "text": "{{text}}"}"##, Secret),
     ("alert:hook", "proxy=http://me:#@h:1", Secret),
     ("alert:pager", "run=notify,--token,#", Secret),
+    ("alert:pager", "run=notify --token #", Secret),
     ("alert:mail", "password=#", Secret),
     ("alert:mail", "password=${A}#", Secret),
     ("alert:mail", "smtp=smtps://#@h", Secret),
@@ -147,4 +149,31 @@ fn add_warns_if_a_possible_secret_reaches_a_group_without_naming_it() {
         let (_, said) = manager(&path, words);
         assert_eq!(said.contains("warning: a: agents in groups (shop)"), is_warned, "{said}");
     }
+}
+
+#[test]
+fn the_error_about_a_mistyped_secret_does_not_repeat_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("fleet.json");
+    write_public(&path);
+    let mut wrong = Vec::new();
+    for (line, expected) in [
+        ("add~a=http://me:my #@h/", "%20"),
+        ("add~a=http://me:my long #@h/", "%20"),
+        ("add~a=http://h/?token=a #", "%20"),
+        ("add~a=http://h/~b=h:port", "b=h:port"),
+        ("set~web~password:#", r#"found "password…""#),
+        ("set~web~tcp", r#"found "tcp""#),
+        ("add~a=http://h/~--set~password #", r#"found "password…""#),
+        (r##"set~alert:hook~body={"token":"#","a":{{txet}}}"##, "expected placeholders"),
+        (r#"set~alert:hook~body={"a":{{txet}}}"#, "txet"),
+        ("set~alert:new~webhook_file=https://h/#", "expected the path of a file"),
+    ] {
+        let line = line.replace('#', MARKER);
+        let (is_saved, said) = manager(&path, &line.split('~').collect::<Vec<_>>());
+        if is_saved || said.contains(MARKER) || !said.contains(expected) {
+            wrong.push(format!("{line}: {said}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -12,6 +12,8 @@ use crate::model::cron::Cron;
 const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
 const HOST_EXPECTED: &str =
     "expected a host name, an IP address, or a URL that starts with https://";
+const AFTER_URL_EXPECTED: &str =
+    "expected NAME=HOST:PORT after the URL; write a space in a URL as %20";
 const HEARTBEAT: &str = "heartbeat:";
 /// The characters that separate the cells of a table row.
 const SEPARATORS: [char; 4] = ['|', ';', ',', '\t'];
@@ -29,8 +31,15 @@ pub fn parse_typed_targets(args: &[String]) -> Vec<Service> {
     }
 
     let mut words: VecDeque<&str> = args.iter().flat_map(|arg| split_words(arg)).collect();
-    let mut rows = Vec::new();
+    let mut rows: Vec<Service> = Vec::new();
     while let Some(mut row) = next_target(&mut words) {
+        let is_fragment = row.endpoint.is_err() && split_name(&row.text).is_none();
+        if let Some(url) = rows.last_mut().filter(|last| is_fragment && last.text.contains("://")) {
+            // It may be the rest of a password, which an error hides only as part of its URL.
+            url.text += &format!(" {}", row.text);
+            url.endpoint = Err(SkipReason::Unparsable(AFTER_URL_EXPECTED.to_string()));
+            continue;
+        }
         if !rows.is_empty() && is_setting(&row.text) {
             let expected = "expected a target; put --set in front of a setting".to_string();
             row.text = row.names.concat();

@@ -5,7 +5,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::base::secret::{HIDDEN, Template, split_user_info};
+use crate::base::secret::{HIDDEN, Template, Written, split_user_info};
 use crate::base::units::HttpUrl;
 use crate::model::Name;
 use crate::model::alert::{
@@ -69,6 +69,9 @@ impl MethodKeys {
 
     /// Replaces a program's arguments and a message's template, which may contain a token.
     fn hide_opaque_text(&mut self) {
+        if let Some(program) = self.run.iter_mut().flatten().next() {
+            *program = Written::Program(program).shown();
+        }
         if let Some(command) = self.run.as_mut().filter(|command| command.len() > 1) {
             command.splice(1.., [HIDDEN.to_string()]);
         }

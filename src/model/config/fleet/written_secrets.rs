@@ -61,6 +61,7 @@ fn receiver_values(rule: &AlertRule) -> Vec<Written<'_>> {
     }
     match &rule.way {
         DeliveryMethod::Run(command) => {
+            values.extend(command.first().map(|program| Written::Program(program)));
             values.extend(command.iter().skip(1).map(|argument| Written::Opaque(argument)));
         }
         DeliveryMethod::Webhook { url, .. } => values.push(Written::Webhook(url.source())),

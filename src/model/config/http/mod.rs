@@ -71,15 +71,17 @@ pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
 /// Parses or serializes the `user` and `password` keys. Error messages never quote their values.
 pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let hides_secrets = keys.hides_secrets();
-    // Redact an HTTP user name if there is no password, because the user name may then be an access
-    // token.
-    let hides_user = hides_secrets && preset.is_http() && preset.http.password.is_none();
+    let hides_user = hides_secrets && preset.is_http();
+    let has_password = preset.http.password.is_some();
     keys.describe("the name to log in with");
     keys.key(
         "user",
         &mut preset.user,
         |cx| read_secret(cx, check_user),
-        |user: &String| write_secret(Written::Password, user, hides_user),
+        |user: &String| {
+            let kind = if has_password { Written::User } else { Written::Password };
+            write_secret(kind, user, hides_user)
+        },
     );
     keys.describe("the password of `user`");
     keys.key(
@@ -145,8 +147,12 @@ impl Preset {
         values.extend(options.request_body.as_ref().map(|body| Written::Body(body.expose())));
         values.extend(options.headers.iter().map(HeaderTemplate::written));
         if let Some(user) = self.user.as_deref().filter(|_| self.is_http()) {
-            values
-                .push(Written::Password(options.password.as_ref().map_or(user, Template::source)));
+            match &options.password {
+                Some(password) => {
+                    values.extend([Written::User(user), Written::Password(password.source())]);
+                }
+                None => values.push(Written::Password(user)),
+            }
         }
         values
     }

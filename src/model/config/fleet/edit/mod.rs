@@ -53,16 +53,26 @@ impl Setting {
                         "expected KEY=VALUE after {}; put a value with spaces in quotes",
                         quoted(&previous.key)
                     ),
-                    None => format!("expected KEY=VALUE, found {}", quoted(word.as_ref())),
+                    None => {
+                        format!("expected KEY=VALUE, found {}", quoted(&up_to_value(word.as_ref())))
+                    }
                 });
             };
             if has_key(&settings, key) {
                 return Err(format!("{} is given twice", quoted(key)));
             }
+            if key.ends_with("_file") && value.contains("://") {
+                return Err(format!("{}: expected the path of a file, found a URL", quoted(key)));
+            }
             settings.push(Setting::new(key, value));
         }
         Ok(settings)
     }
+}
+
+/// Cuts off what may be a secret after a mistyped `=`.
+fn up_to_value(word: &str) -> String {
+    word.split_once([':', ' ']).map_or_else(|| word.to_string(), |(key, _)| format!("{key}…"))
 }
 
 fn has_key(settings: &[Setting], key: &str) -> bool {
