@@ -274,15 +274,15 @@ pub(crate) fn dial_observed(
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
     let dial_result = dial_once(resolver, address, deadline);
     observe(&dial_result);
-    let stream = dial_result
-        .outcome
-        .map_err(|failure| Error::with_kind(ErrorKind::ConnectFailed, failure.text))?;
     let is_remote = dial_result.addr.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
     if key.is_none() && address.is_loopback() && is_remote {
         return Err(Error::new(format!(
             "{address} is not a loopback address here, and the link has no key"
         )));
     }
+    let stream = dial_result
+        .outcome
+        .map_err(|failure| Error::with_kind(ErrorKind::ConnectFailed, failure.text))?;
     initiate_handshake(stream, me, key)
         .inspect_err(|_| *key_index = key_index.wrapping_add(1))
         .context(|| format!("handshake with {address}"))
@@ -492,17 +492,14 @@ impl Handshake {
 #[cfg(all(test, unix))]
 mod tests {
     use super::*;
-    use crate::net::listen;
     use std::net::Ipv4Addr;
 
-    /// A hosts file may give `localhost` another address. Here it is the unspecified address: that
-    /// is not a loopback address, but connections to it reach this host.
+    /// A hosts file may give `localhost` another address. Here it is a multicast address, to which TCP
+    /// sends nothing.
     #[test]
     fn without_a_key_localhost_must_resolve_to_loopback() {
-        let listener = listen::bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let resolver = Resolver::with(|_| Ok(vec![Ipv4Addr::UNSPECIFIED.into()]));
-        let address = format!("localhost:{port}").parse().unwrap();
+        let resolver = Resolver::with(|_| Ok(vec![Ipv4Addr::new(224, 0, 0, 1).into()]));
+        let address = "localhost:9".parse().unwrap();
         let me = LocalEndpoint {
             identity: &Identity::new([1; 32]),
             role: Role::Agent,
