@@ -5,7 +5,8 @@ use std::net::IpAddr;
 
 use super::{Name, Wall};
 use crate::base::json::object_fields;
-use crate::base::units::Cidr;
+use crate::base::keyword::words;
+use crate::base::units::{Cidr, Family};
 
 /// The greatest TTL that a trace tries.
 pub(crate) const HOPS_MAX: u64 = 30;
@@ -38,9 +39,45 @@ pub struct LineSettings {
     pub threshold: LossThreshold,
     /// The address at which the manager sees the agent, or `None` if that is not a public one.
     pub public: Option<IpAddr>,
+    /// Whether the manager settles a [doubt](super::Doubt). For one that doesn't, the agent has to
+    /// decide alone.
+    pub(crate) settles_doubts: bool,
 }
 
-object_fields!(LineSettings: threshold or LossThreshold::default(), public);
+object_fields!(LineSettings: threshold or LossThreshold::default(), public, settles_doubts or false);
+
+words! {
+    /// The part of the path that loses packets.
+    #[derive(Default)]
+    pub enum LossPlace {
+        #[default]
+        Line = "line",
+        /// The gateway shares the loss.
+        Lan = "lan",
+        /// Only the manager can be measured, and no router shares its loss.
+        ManagerPath = "manager",
+    }
+}
+
+impl LossPlace {
+    /// Names this part of a site's path without an article, as in `LAN of branch`.
+    pub(crate) fn describe(self, site: &str) -> String {
+        match self {
+            LossPlace::Line => format!("line of {site}"),
+            LossPlace::Lan => format!("LAN of {site}"),
+            LossPlace::ManagerPath => format!("path from {site} to the manager"),
+        }
+    }
+
+    /// Returns a few words that say that this part loses packets.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            LossPlace::Line => "line degraded",
+            LossPlace::Lan => "LAN degraded",
+            LossPlace::ManagerPath => "path to the manager degraded",
+        }
+    }
+}
 
 /// The distribution of round-trip times to the nearest host beyond the line, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -74,10 +111,18 @@ pub struct LineQuality {
     /// The loss for which the line is degraded. Unlike `lost`, it covers up to five minutes, without
     /// the time before the loss began or after it ended.
     pub degraded_per_mille: Option<u64>,
+    /// Where the packets are lost, while the line is degraded.
+    pub(crate) place: LossPlace,
+    /// Whether the loss has stopped, although the line is still degraded.
+    pub(crate) recovering: bool,
+    /// Whether the figures are those of the path to a manager at a private address, which need not
+    /// cross the line.
+    pub(crate) private: bool,
 }
 
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
-    unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE);
+    unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE,
+    place or LossPlace::Line, recovering or false, private or false);
 
 /// The last known addresses of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -143,14 +188,23 @@ pub struct LineStatus {
     pub threshold: LossThreshold,
     /// Whether the host's `ping` is missing or doesn't report routers.
     pub cannot_trace: bool,
+    /// See [`LineSettings::settles_doubts`]. Agents before 0.5 don't report it.
+    pub(crate) settles_doubts: Option<bool>,
+    /// The IP family that has failed while the other works, even if no target fails because of it.
+    pub(crate) dead_family: Option<Family>,
 }
 
 object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
-    threshold or LossThreshold::default(), cannot_trace or false);
+    threshold or LossThreshold::default(), cannot_trace or false, settles_doubts, dead_family);
 
 impl LineStatus {
     /// Returns the settings that the agent is using.
     pub(crate) fn settings(&self) -> LineSettings {
-        LineSettings { threshold: self.threshold, public: self.addresses.public }
+        LineSettings {
+            threshold: self.threshold,
+            public: self.addresses.public,
+            // An older agent would ignore it.
+            settles_doubts: self.settles_doubts.unwrap_or(true),
+        }
     }
 }

@@ -5,9 +5,15 @@
 //! current state in every keepalive. At startup, it assumes that the LAN and the ISP connection are
 //! both up.
 
+use std::net::IpAddr;
+
 use super::Wall;
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
+use crate::base::units::Family;
+
+/// The greatest number of networks that a [`Doubt`] counts. Each increase causes a record.
+pub(crate) const DOUBT_NETWORKS_MAX: usize = 8;
 
 words! {
     /// The evidence from which an agent concluded that its LAN or its internet connection is down.
@@ -17,7 +23,7 @@ words! {
         Gateway = "gateway",
         /// The ISP's first router does not respond, and neither does any public address.
         Provider = "provider",
-        /// The ISP's first router responds, but hosts in three different public networks do not.
+        /// The ISP's first router responds, but far ends in several public networks do not.
         Networks = "networks",
         /// Three addresses stopped responding at the same time, which suggests that the agent's own
         /// network is at fault. The agent can't confirm this, because it has no gateway or ISP
@@ -36,6 +42,42 @@ pub struct PathFault {
 
 object_fields!(PathFault: since, evidence);
 
+/// A failure of all far ends that the agent can't attribute by itself, or that affects only one IP
+/// family. The failed probes are stored as they are, and the manager decides whether they count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Doubt<Time = Wall> {
+    /// When the first far end stopped, by the agent's clock.
+    pub since: Time,
+    /// The family that has failed while the other works, or `Any` for the whole line.
+    pub family: Family,
+    /// The number of networks in which far ends were lost, including the manager's.
+    pub networks: u64,
+    /// Whether a manager is among the lost far ends.
+    pub manager: bool,
+    /// Why the line is down unless another place shows otherwise. Without it, it takes another place
+    /// to show that the line is down.
+    pub evidence: Option<PathEvidence>,
+}
+
+object_fields!(Doubt: since, family or Family::Any, networks <= DOUBT_NETWORKS_MAX, manager or false,
+    evidence);
+
+impl<Time> Doubt<Time> {
+    /// Returns this doubt with another start, which may be on another clock.
+    pub fn starting_at<Other>(&self, since: Other) -> Doubt<Other> {
+        let Doubt { family, networks, manager, evidence, .. } = *self;
+        Doubt { since, family, networks, manager, evidence }
+    }
+}
+
+/// Returns the /16 network of an IPv4 address, or the /32 network of an IPv6 address.
+pub(crate) fn network_of(ip: IpAddr) -> IpAddr {
+    match ip {
+        IpAddr::V4(v4) => IpAddr::V4((u32::from(v4) >> 16 << 16).into()),
+        IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 96 << 96).into()),
+    }
+}
+
 /// The state of an agent's LAN and of its internet connection (`line`). The two fail and recover
 /// independently, so both can be down at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -48,6 +90,7 @@ pub struct PathState {
     /// Whether this record retracts the agent's earlier guess that its internet connection was
     /// down. The agent retracts a guess when a manager has evidence that the connection works.
     pub overruled: bool,
+    pub(crate) doubt: Option<Doubt>,
 }
 
-object_fields!(PathState: lan, line, guessing or false, overruled or false);
+object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt);

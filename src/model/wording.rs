@@ -6,6 +6,7 @@
 use std::fmt;
 
 use super::heartbeat::JobRun;
+use super::line::LossPlace;
 use super::{CheckKind, FailureKind};
 use crate::base::keyword::words;
 use crate::base::text::format_list;
@@ -209,7 +210,7 @@ impl fmt::Display for Diagnosis<'_> {
 
 words! {
     /// What is wrong, for the conditions that can have several causes: an agent in trouble, a
-    /// certificate that needs attention, and locations that disagree.
+    /// certificate that needs attention, locations that disagree, and packet loss outside the line.
     pub enum Problem {
         Spool = "spool",
         History = "history",
@@ -220,6 +221,8 @@ words! {
         CertificateExpired = "certificate_expired",
         CertificateInvalid = "certificate_invalid",
         CertificateDiffers = "certificate_differs",
+        LossyLan = "lan",
+        LossyPath = "manager_path",
     }
 }
 
@@ -236,6 +239,8 @@ impl Problem {
             Problem::CertificateExpired => "certificate has expired",
             Problem::CertificateInvalid => "certificate is invalid",
             Problem::CertificateDiffers => "certificate differs between locations",
+            Problem::LossyLan => LossPlace::Lan.label(),
+            Problem::LossyPath => LossPlace::ManagerPath.label(),
         }
     }
 }
@@ -247,7 +252,7 @@ pub(crate) enum SiteProblem {
     Away,
     /// The agent is connected, but its line is down.
     NoNetwork,
-    Degraded,
+    Degraded(LossPlace),
     OnBackup,
 }
 
@@ -257,7 +262,7 @@ impl SiteProblem {
         match self {
             SiteProblem::Away => format!("{site} is away"),
             SiteProblem::NoNetwork => format!("{site} has lost its network"),
-            SiteProblem::Degraded => format!("The line of {site} is degraded"),
+            SiteProblem::Degraded(place) => format!("The {} is degraded", place.describe(site)),
             SiteProblem::OnBackup => format!("{site} is on its backup line"),
         }
     }

@@ -16,7 +16,7 @@ use crate::net::backoff::backoff_delay;
 use crate::net::dial::DialResult;
 use crate::net::link::channel::{self, Channel};
 use crate::net::resolve::Resolver;
-use crate::probe::path::Contact;
+use crate::probe::path::{Contact, Dialled};
 use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
@@ -92,13 +92,14 @@ fn sleep_until_queried(agent: &Agent, delay: Duration) {
 /// Tells the prober whether a connection to a manager succeeded, which helps it decide whether the
 /// agent's network is down.
 fn record_attempt(agent: &Agent, dialled: &DialResult) {
-    let contact = match dialled.outcome.as_ref().err().map(|failure| failure.why) {
-        None | Some(FailureKind::Refused) => Contact::ManagerReached,
-        Some(FailureKind::Timeout | FailureKind::Unreachable) => Contact::ManagerUnanswered,
+    let outcome = match dialled.outcome.as_ref().err().map(|failure| failure.why) {
+        None => Dialled::Accepted,
+        Some(FailureKind::Refused) => Dialled::Refused,
+        Some(FailureKind::Timeout | FailureKind::Unreachable) => Dialled::Unanswered,
         Some(_) => return,
     };
     if let Some(addr) = dialled.addr {
-        agent.prober.record_contact(addr.ip(), contact);
+        agent.prober.record_contact(addr.ip(), Contact::ManagerDialled(addr.port(), outcome));
     }
 }
 

@@ -94,11 +94,18 @@ pub fn admit(
 
     // The records that announced slowed intervals may have been dropped while this manager was away.
     agent.prober.repeat_slowed_intervals();
+    let rights = key.map_or(Rights::Own, |key| key.rights);
+    if let Some(ip) = peer {
+        agent.prober.record_contact(ip, Contact::ManagerSession);
+    }
+    if rights >= Rights::Own {
+        agent.prober.await_line_settings();
+    }
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
         serial,
         manager: manager.clone(),
-        rights: key.map_or(Rights::Own, |key| key.rights),
+        rights,
         peer,
         shared: Mutex::default(),
     }))

@@ -68,13 +68,20 @@ impl PoolState {
                 self.lans_due = None;
             }
         }
-        self.path.set_own_addresses(addresses);
+        self.path.set_position(&addresses, self.position.clone());
     }
 }
 
 impl Prober {
     pub(crate) fn configure_line(&self, settings: LineSettings) {
         self.update_path(|path, now| path.configure_line(settings, now));
+    }
+
+    /// Stops relying on a manager to settle doubts, until the one that has just connected says that it
+    /// does. It may have been rolled back to a release that doesn't.
+    pub(crate) fn await_line_settings(&self) {
+        let settings = self.line_status().settings();
+        self.configure_line(LineSettings { settles_doubts: false, ..settings });
     }
 
     pub(crate) fn line_status(&self) -> LineStatus {
@@ -85,6 +92,8 @@ impl Prober {
             addresses: summary.line.addresses,
             threshold: summary.line.threshold,
             cannot_trace: summary.cannot_trace,
+            settles_doubts: Some(summary.line.settles_doubts),
+            dead_family: summary.dead_family,
         }
     }
 
@@ -126,9 +135,9 @@ pub(super) fn first_packet(target: &Target, sample: &Sample) -> Option<FirstPack
     // A name may have several addresses, so only with a literal one is a second attempt a retry.
     let has_retried = sample.tries > 1 && target.address.literal().is_some();
     Some(match measurement {
-        _ if has_retried || measurement.retransmissions() > 0 => FirstPacket::Lost,
-        Measurement::Unanswered(_) => FirstPacket::Lost,
-        Measurement::Connected(us) => FirstPacket::Answered(Some(us)),
+        _ if has_retried => FirstPacket::Lost,
+        Measurement::Unanswered(_) | Measurement::Answered(1..) => FirstPacket::Lost,
+        Measurement::Connected(us) => FirstPacket::of_handshake(us),
         // A name server, unlike a pinged host, may have to ask others before it replies.
         Measurement::Answered(_) => {
             FirstPacket::Answered(sample.phases.first_byte.filter(|_| !target.kind.has_port()))

@@ -5,9 +5,11 @@ use std::path::Path;
 use std::sync::{Arc, Once};
 
 use super::{Prober, SLEEP_MAX, lock};
+use crate::base::units::{Host, HostPort};
+use crate::model::FailureKind;
 use crate::model::line::HOPS_MAX;
-use crate::net::listen;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
+use crate::net::{dial, listen};
 use crate::probe::path::{HopPing, HopReply, Route};
 use crate::sys::files::StateFile;
 use crate::sys::threads::{self, STACK_BYTES};
@@ -51,7 +53,11 @@ impl Prober {
             let generation = self.path_wake.generation();
             for ping in self.advance_path() {
                 let prober = Arc::clone(self);
-                let work = move || prober.handle_ping(&ping, send(&ping));
+                let work = move || {
+                    let reply =
+                        ping.port().map_or_else(|| send(&ping), |port| prober.connect(&ping, port));
+                    prober.handle_ping(&ping, reply);
+                };
                 if threads::start("ping", STACK_BYTES, work).is_err() {
                     self.handle_ping(&ping, HopReply::NotSent);
                 }
@@ -82,6 +88,19 @@ impl Prober {
         self.carry_out_actions(&mut pool, now);
         self.save_pending(pool);
         pings
+    }
+
+    /// Opens a test connection to a manager, and closes it at once. A manager doesn't log a connection
+    /// on which nothing was sent.
+    fn connect(&self, ping: &HopPing, port: u16) -> HopReply {
+        let address = HostPort { host: Host::Ip(ping.destination), port };
+        let dialled = dial::dial_once(&self.resolver, &address, clock::mono().after(ping.timeout));
+        match dialled.outcome.map_err(|failure| failure.why) {
+            Ok(_) => HopReply::Echo(dialled.connect.unwrap_or_default()),
+            Err(FailureKind::Refused) => HopReply::Refused,
+            Err(FailureKind::Timeout | FailureKind::Unreachable) => HopReply::Lost,
+            Err(_) => HopReply::NotSent,
+        }
     }
 
     pub(crate) fn handle_ping(&self, ping: &HopPing, reply: HopReply) {

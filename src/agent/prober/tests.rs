@@ -160,11 +160,11 @@ fn stale_addresses_are_noticed_between_probes() {
 
 #[test]
 fn only_the_first_packet_of_a_probe_measures_the_line() {
-    use crate::probe::path::FirstPacket::{Answered, Lost};
+    use crate::probe::path::FirstPacket::{Answered, Late, Lost};
     let target = every("web", Duration::from_secs(10));
     for (why, connect, tries, expected) in [
         (None, Some(900), 1, Some(Answered(Some(900)))),
-        (None, Some(1_000_900), 1, Some(Lost)),
+        (None, Some(1_000_900), 1, Some(Late(1_000_900))),
         (None, Some(900), 2, Some(Lost)),
         (Some(FailureKind::Timeout), None, 1, Some(Lost)),
         (Some(FailureKind::Refused), None, 2, None),

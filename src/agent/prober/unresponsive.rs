@@ -1,7 +1,7 @@
 //! Connects the prober to [`crate::probe::path`], which defers the results of unanswered probes
 //! until it has determined whether the agent's own network is at fault.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 
@@ -9,6 +9,7 @@ use super::line::{first_packet, line_quality};
 use super::{PoolState, Prober, Recorder, lock, wall_at};
 use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
+use crate::base::units::{AddressScope, Family};
 
 use crate::model::line::LineEvidence;
 use crate::model::record::{Body, Record};
@@ -20,7 +21,7 @@ use crate::net::link::protocol::HostUptime;
 use crate::probe::path::{
     Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response, is_web_port,
 };
-use crate::probe::schedule::{ConnectOutcome, Job};
+use crate::probe::schedule::{ConnectOutcome, Job, host_no};
 use crate::sys::clock;
 use crate::sys::files;
 
@@ -103,9 +104,33 @@ impl Prober {
         sample: Sample,
         now: Mono,
     ) {
-        let observation = observe(job, &sample);
+        let is_dual_stack = self.address_in_other_family(&job.target, &sample).is_some();
+        let observation = Observation { is_dual_stack, ..observe(job, &sample) };
         pool.path.record_result(observation, (job.clone(), sample), now);
         self.carry_out_actions(pool, now);
+    }
+
+    /// Returns an address that a failed probe has tried in the other family than that of its result.
+    fn address_in_other_family(&self, target: &Target, sample: &Sample) -> Option<SocketAddr> {
+        let reported =
+            sample.addr.as_ref().filter(|_| !sample.ok() && target.family == Family::Any)?;
+        // With this deadline, only cached addresses are returned.
+        let addresses = self.resolver.resolve(&target.address, clock::mono()).ok()?;
+        addresses.into_iter().find(|addr| addr.is_ipv6() != reported.is_ipv6())
+    }
+
+    /// Prepares a failure for a manager that may blame it on the line, or on its dead `family`.
+    fn mark_doubted(&self, target: &Target, sample: &mut Sample, family: Family) {
+        if family == Family::Any {
+            // A certificate from a public address may be that of a portal.
+            let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
+            let scope = addr.map(|addr| AddressScope::classify(addr.ip(), |_| false));
+            sample.tls.take_if(|_| scope == Some(AddressScope::Public));
+        } else if sample.addr.as_ref().is_some_and(|addr| family.includes(addr.ip())) {
+            // The failure in the working family is the one that shows whether the target is down.
+            let other = self.address_in_other_family(target, sample);
+            sample.addr = other.map(Box::new).or(sample.addr.take());
+        }
     }
 
     /// Resets the path monitor's state for each target that was added, changed or removed, and
@@ -153,6 +178,10 @@ impl Prober {
             match action {
                 Action::Record { result: (job, mut sample), is_excused } => {
                     mark_cause(&mut sample, is_excused);
+                    let doubt = pool.path.summary().findings.doubt;
+                    if let Some(doubt) = doubt.filter(|_| !sample.ok()) {
+                        self.mark_doubted(&job.target, &mut sample, doubt.family);
+                    }
                     self.recorder.record_result(&job.target, sample, job.started);
                 }
                 Action::ProbeWitness(index) => pool.schedule.probe_witness(index, now),
@@ -246,6 +275,9 @@ fn observe(job: &Job, sample: &Sample) -> Observation {
         target: job.slot,
         ip: addr.map(|addr| addr.ip()),
         port,
+        host: host_no(&target.address.host),
+        is_dual_stack: false,
+        has_fallen_back: sample.tries > 1,
         response,
         is_rejected: response == Response::Answered && (is_refusal || is_wrong_page),
         first_packet: first_packet(target, sample),
@@ -283,6 +315,7 @@ fn path_state(findings: Findings) -> PathState {
         line: findings.line.map(path_fault),
         guessing: findings.is_guessing,
         overruled: findings.is_overruled,
+        doubt: findings.doubt.map(|doubt| doubt.starting_at(wall_at(doubt.since))),
     }
 }
 

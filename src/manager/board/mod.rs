@@ -48,6 +48,7 @@ use std::sync::Arc;
 use crate::base::units::Cidr;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::site::SiteTimeline;
+use crate::manager::evaluate::site::Verdict;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
 use crate::model::config::{Catalogue, Fleet, FleetTarget, Selection, Sighting};
@@ -372,10 +373,26 @@ impl Board {
         self.agents.take_unexplained_absence(self.agents.find(agent)?)
     }
 
+    /// Returns all verdicts on an agent's doubts, if they have changed since the last call.
+    pub(crate) fn take_changed_verdicts(&mut self, agent: &Name) -> Option<Vec<Verdict>> {
+        self.agents.take_changed_verdicts(self.agents.find(agent)?)
+    }
+
+    /// Restores the verdicts on an agent's doubts from before the manager restarted.
+    pub(crate) fn restore_verdicts(&mut self, agent: &Name, verdicts: &[Verdict]) {
+        if let Some(agent) = self.agents.find(agent) {
+            self.agents.restore_verdicts(agent, verdicts);
+        }
+    }
+
     fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
         let mut targets = self.targets.take_due(now);
         self.agents.update_faults(&mut self.rows, now);
         targets.append(&mut self.rows.update_timelines(now));
+        if self.agents.settle_doubts(&self.rows, self.started_at, now) {
+            self.agents.update_faults(&mut self.rows, now);
+            targets.append(&mut self.rows.update_timelines(now));
+        }
         for agent in self.agents.all() {
             if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
                 self.log_event(notice, now);

@@ -12,11 +12,12 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_incident_length;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    LineState, SiteCause, SiteOutage, describe_evidence, describe_trace, trace_during,
+    LineState, SiteCause, SiteOutage, describe_trace, trace_during,
 };
 use crate::model::Wall;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::BUILT_IN;
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 
 /// An agent that has sent nothing for this long is about to be disconnected.
@@ -65,8 +66,8 @@ fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
             SiteCause::Line => format!("the line of {site} was down for {length}"),
             SiteCause::Unknown => format!("{site} was down for {length}, for an unknown reason"),
         };
-        if let Some(evidence) = first.evidence {
-            text += &format!(" ({})", describe_evidence(evidence));
+        if let Some(evidence) = first.describe_evidence() {
+            text += &format!(" ({evidence})");
         }
         texts.push(text);
     }
@@ -83,7 +84,12 @@ pub(super) fn describe_past(
 ) -> String {
     let length = format_incident_length(change.counted());
     let text = match change.subject {
-        Subject::Line(_) => format!("the line of {site} was degraded for {length}"),
+        Subject::Line(_) => {
+            let mut losses = board.agents.site_timeline(agent).losses.iter();
+            let loss = losses.rfind(|loss| loss.from < change.is.since);
+            let part = loss.map(|loss| loss.place).unwrap_or_default().describe(site);
+            format!("the {part} was degraded for {length}")
+        }
         Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
         _ => {
             let outages = board.agents.site_timeline(agent).outages_within(change.previous_span());
@@ -105,13 +111,15 @@ pub(super) fn describe_line(
         Some(length) => format!(" after {}", format_incident_length(length)),
         None => String::new(),
     };
+    let line = board.agents.line(agent, now);
+    let part = line.place.describe(site);
     match (&change.subject, change.is.is_fine()) {
         (Subject::Backup(_), false) => format!("{site} is on its backup line"),
         (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
-        (_, true) => format!("the line of {site} is no longer degraded{suffix}"),
-        (_, false) => match board.agents.line(agent, now).quality.loss().short_percent() {
-            Some(loss) => format!("the line of {site} is degraded: {loss} packet loss"),
-            None => format!("the line of {site} is degraded"),
+        (_, true) => format!("the {part} is no longer degraded{suffix}"),
+        (_, false) => match line.quality.loss().short_percent().filter(|_| !line.is_recovering) {
+            Some(loss) => format!("the {part} is degraded: {loss} packet loss"),
+            None => format!("the {part} is degraded"),
         },
     }
 }
@@ -193,7 +201,12 @@ pub(super) fn details(
     let mut addresses = Vec::new();
     addresses.extend(line.public_address.map(|ip| format!("public address {ip}")));
     addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));
-    if !addresses.is_empty() {
+    let is_degraded = matches!(change.subject, Subject::Line(_));
+    if is_degraded && line.place == LossPlace::Lan {
+        details.push("the packets are lost between the agent and its router".to_string());
+    } else if is_degraded && line.place == LossPlace::ManagerPath {
+        details.extend(describe_shared_loss(board, agent, names, now));
+    } else if !addresses.is_empty() {
         let prefix = if is.condition == Condition::Away { "last " } else { "" };
         details.push(format!("{prefix}{}", addresses.join(", ")));
     }
@@ -202,6 +215,26 @@ pub(super) fn details(
     }
     details.extend(board.agents[agent].note.as_ref().map(|note| format!("note: {note}")));
     details
+}
+
+/// Points to the manager's own line, if the path to the manager is degraded from another place too.
+fn describe_shared_loss(
+    board: &Board,
+    agent: AgentNo,
+    names: Names<'_>,
+    now: Wall,
+) -> Option<String> {
+    let others = board.agents.all().filter(|other| {
+        let line = board.agents.line(*other, now);
+        let other = &board.agents[*other];
+        (line.state, line.place) == (LineState::Degraded, LossPlace::ManagerPath)
+            && other.is_apart_from(&board.agents[agent])
+            && names.audience.has_agent(&other.name)
+    });
+    let sites = names.sites(others.map(|other| &board.agents[other].name));
+    let list = format_list(&sites, MAX_LISTED_NAMES);
+    (!sites.is_empty())
+        .then(|| format!("so is the path from {list}, so check the manager's own line"))
 }
 
 /// Describes the other sites, for an alert about one that has had no contact `since` that time.

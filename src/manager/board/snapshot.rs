@@ -115,6 +115,8 @@ pub struct AgentStatus {
     /// Whether the agent has no direct way to test its own network, because it has neither a router
     /// to ping nor targets that test its uplink. It then has to guess whether the network works.
     pub is_guessing: bool,
+    /// Whether the agent uses its network, but has neither a far end nor anchors to test its line.
+    pub(crate) is_line_unmonitored: bool,
     pub(crate) line: CurrentLine,
     /// The `note` in the agent's entry. It must be escaped for display.
     pub(crate) note: Option<String>,
@@ -317,6 +319,9 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             loss: if line.quality.loss().1 > 0 { line.quality.loss() } else { loss },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
             is_guessing: path.is_some_and(|path| path.guessing) && needs_anchors(board, index),
+            is_line_unmonitored: line.needs_public_target
+                && board.agents.lan_address(index).is_some()
+                && needs_anchors(board, index),
             line,
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
@@ -429,7 +434,7 @@ impl AgentStatus {
         } else if self.is_lost {
             Some((SiteProblem::NoNetwork, self.uplink_down))
         } else if self.line.state == LineState::Degraded {
-            Some((SiteProblem::Degraded, self.line.since))
+            Some((SiteProblem::Degraded(self.line.place), self.line.since))
         } else if self.line.is_backup == Some(true) {
             Some((SiteProblem::OnBackup, None))
         } else {
@@ -442,7 +447,8 @@ impl AgentStatus {
     pub(crate) fn line_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if self.is_connected() && self.line.state == LineState::Degraded {
-            notes.push("line degraded".to_string());
+            let stopped = if self.line.is_recovering { ", but the loss has stopped" } else { "" };
+            notes.push(format!("{}{stopped}", self.line.place.label()));
         }
         if self.is_connected() && self.line.is_backup == Some(true) {
             notes.push("on the backup line".to_string());

@@ -3,6 +3,7 @@
 use crate::base::units::format_latency;
 use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
+use crate::model::line::LossPlace;
 
 use super::locations::StateClass;
 
@@ -41,7 +42,10 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     if agent.line.needs_public_target {
         hints.push("To monitor the line, add one public target for this agent.");
     } else if agent.line.quality.is_unconfirmed() {
-        hints.push("Only one point beyond the router replies. To confirm packet loss and be alerted to it, add another public target for this agent.");
+        hints.push("Only one far end is measured. To confirm packet loss and be alerted to it, add a public target in another network for this agent.");
+    }
+    if agent.line.state == LineState::Degraded && agent.line.is_recovering {
+        hints.push("The loss has stopped. The line recovers after five minutes without it.");
     }
     if agent.line.cannot_trace {
         hints.push(
@@ -51,9 +55,22 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     hints
 }
 
-/// Returns the site's last known addresses and its note, each with a label. They are untrusted text.
+/// Returns what else is known about the site, such as its last addresses and its note, each with a
+/// label. They are untrusted text.
 pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
+    facts.extend(
+        describe_quality(&agent.line.manager_path).map(|text| ("Path to the manager", text)),
+    );
+    if let Some(family) = agent.line.dead_family {
+        facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
+    }
+    if agent.line.state == LineState::Degraded && agent.line.place != LossPlace::Line {
+        facts.push((
+            "Packet loss",
+            format!("in the {}", agent.line.place.describe(agent.name.as_str())),
+        ));
+    }
     for (label, address) in
         [("Public address", agent.line.public_address), ("Provider's router", agent.line.provider)]
     {

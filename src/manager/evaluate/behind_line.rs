@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::health::State;
 use super::suppression::Suppression;
 use super::timeline::{StateChange, Timeline};
-use crate::base::units::{AddressScope, Cidr};
+use crate::base::units::{AddressScope, Cidr, Family};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
@@ -27,11 +27,13 @@ const START_TOLERANCE: Duration = Duration::from_secs(2);
 /// The time that the agent needs to confirm a cut, in addition to three rounds of pings.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The faults that an agent has measured in its own network. Both lists are sorted and disjoint.
+/// The faults that an agent has measured in its own network. The lists are sorted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct NetworkFaults {
     pub cuts: Vec<Cut>,
     pub lan: Vec<Suppression>,
+    /// The outages of the line, or of one family, during which the agent excused nothing by itself.
+    pub doubts: Vec<(Family, Suppression)>,
     /// The agent's current LANs, which will apply to its next cut.
     pub lans: Option<Lans>,
 }
@@ -94,6 +96,19 @@ impl Candidate<'_> {
         }
         let target = self.literal.at(at).or(self.resolved);
         target.zip(lans).is_some_and(|(target, lans)| lans.exclude(target))
+    }
+
+    /// Returns whether the target is a public one that is lost while `family` is down at the time `at`.
+    pub fn is_far(&self, family: Family, lans: Option<&Lans>, at: Wall) -> bool {
+        if self.rules.at(at).needs_line == Some(false) {
+            return false;
+        }
+        let Some(ip) = self.literal.at(at).or(self.resolved) else { return false };
+        let is_attached =
+            matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)));
+        family.includes(ip.to_canonical())
+            && AddressScope::classify(ip, |_| false) == AddressScope::Public
+            && !is_attached
     }
 
     /// Returns the index of the cut with which an outage began, if any. The outage started at

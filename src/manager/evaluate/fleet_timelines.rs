@@ -97,6 +97,7 @@ impl FleetTimelines {
         let is_anchored = |span: Span| eras.iter().any(|(era, _)| era.contains(span.from));
         faults.cuts.retain(|cut| !is_anchored(cut.span));
         faults.lan.retain(|fault| !is_anchored(fault.span));
+        faults.doubts.retain(|(_, fault)| !is_anchored(fault.span));
         if faults != self.faults[agent] {
             self.faults[agent] = faults;
             self.mark_failed_rows(layout, agent);
@@ -260,10 +261,17 @@ impl FleetTimelines {
         let mut lan_faults = self.faults[agent].lan.clone();
         lan_faults.retain(|fault| target.rules.at(fault.span.from).needs_line == Some(false));
         let lan = (&lan_faults, State::Unknown);
+        let NetworkFaults { doubts, lans, .. } = &self.faults[agent];
+        let candidate = self.candidate(target, row);
+        let doubts = doubts
+            .iter()
+            .filter(|(family, doubt)| candidate.is_far(*family, lans.as_ref(), doubt.span.from));
+        let doubts: Vec<Suppression> = doubts.map(|(_, doubt)| *doubt).collect();
+        let line = (&doubts, State::Unknown);
 
         let uplink = target.uses_network.then_some((&self.uplinks[agent], State::Unknown));
         let parents = parents.iter().map(|outages| (outages, State::Unreachable));
-        for (causes, replacement) in uplink.into_iter().chain([lan]).chain(parents) {
+        for (causes, replacement) in uplink.into_iter().chain([lan, line]).chain(parents) {
             if causes.is_empty() {
                 continue;
             }

@@ -23,8 +23,11 @@ pub(super) struct LineStats {
 }
 
 impl LineStats {
-    /// Adds the quality of the period that ended at `at`.
+    /// Adds the quality of the period that ended at `at`, unless it need not be that of the line.
     pub fn add(&mut self, quality: &LineQuality, at: Wall, window: Span, now: Wall) {
+        if quality.private {
+            return;
+        }
         let until = at.min(now);
         let middle = Wall(until.0.saturating_sub(quality.ms / 2));
         if window.contains(middle) {

@@ -12,11 +12,9 @@ use super::sites::SiteReport;
 use crate::base::text::table::following_table;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, format_length, millis};
-use crate::manager::evaluate::site::{
-    ONGOING, SiteCause, SiteOutage, describe_evidence, describe_trace,
-};
+use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
 use crate::model::Wall;
-use crate::model::line::Hop;
+use crate::model::line::{Hop, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 
@@ -26,8 +24,8 @@ const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IncidentKind {
     Outage(SiteOutage),
-    /// The line lost this share of its packets.
-    Degraded(Ratio),
+    /// This part of the path lost this share of its packets.
+    Degraded(LossPlace, Ratio),
     Backup,
 }
 
@@ -42,7 +40,7 @@ impl IncidentKind {
                 SiteCause::Line => "line down",
                 SiteCause::Unknown => "no contact",
             },
-            IncidentKind::Degraded(_) => "line degraded",
+            IncidentKind::Degraded(place, _) => place.label(),
             IncidentKind::Backup => "on the backup line",
         }
     }
@@ -72,10 +70,10 @@ impl SiteIncident<'_> {
         let mut evidence = Vec::new();
         match self.kind {
             IncidentKind::Outage(outage) => {
-                evidence.extend(outage.evidence.map(|seen| describe_evidence(seen).to_string()));
+                evidence.extend(outage.describe_evidence());
                 evidence.extend(describe_trace(self.trace));
             }
-            IncidentKind::Degraded(loss) => {
+            IncidentKind::Degraded(_, loss) => {
                 evidence.extend(loss.short_percent().map(|share| format!("{share} packet loss")));
             }
             IncidentKind::Backup => {}
@@ -139,7 +137,7 @@ impl SiteReport {
             });
         }
         for &span in &self.degraded {
-            let kind = IncidentKind::Degraded(self.loss_during(span));
+            let kind = IncidentKind::Degraded(self.place_during(span), self.loss_during(span));
             incidents.push(SiteIncident { trace: self.trace(span), ..period(kind, span, end) });
         }
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
@@ -267,6 +265,7 @@ mod tests {
     #[test]
     fn incidents_are_counted_by_kind_up_to_the_end_of_the_period() {
         let outage = |from, until| SiteOutage {
+            family: Default::default(),
             from: Wall(from),
             until: Wall(until),
             cause: SiteCause::Line,

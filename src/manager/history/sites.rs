@@ -15,7 +15,7 @@ use crate::manager::evaluate::site::{
     DatedTrace, ONGOING, PeriodLoss, QualitySummary, SiteOutage, SiteTimeline, trace_during,
 };
 use crate::manager::evaluate::timeline::{StateChange, keep_latest};
-use crate::model::line::{Hop, LineAddresses};
+use crate::model::line::{Hop, LineAddresses, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 use crate::model::{Id, Name, Wall};
@@ -100,6 +100,12 @@ impl SiteReport {
     pub fn loss_during(&self, span: Span) -> Ratio {
         let during = self.losses.iter().filter(|loss| loss.span().overlap(span).is_some());
         during.map(PeriodLoss::loss).sum()
+    }
+
+    /// Returns where the packets were lost in a degraded period.
+    pub fn place_during(&self, span: Span) -> LossPlace {
+        let mut during = self.losses.iter().filter(|loss| loss.span().overlap(span).is_some());
+        during.next().map(|loss| loss.place).unwrap_or_default()
     }
 
     /// Returns the hops that replied when the path was traced during `span`, which is an outage or

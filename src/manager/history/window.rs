@@ -22,7 +22,7 @@ use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::site::{
-    QualitySummary, SiteContext, SiteRecords, SiteTimeline, network_faults, trace_during,
+    QualitySummary, SiteContext, SiteRecords, SiteTimeline, Verdict, network_faults, trace_during,
 };
 use crate::manager::evaluate::timeline::{StateChange, Timeline, restrict};
 use crate::manager::store::agent_state::{AgentState, history_dir};
@@ -141,6 +141,8 @@ pub struct HistoryWindow<C> {
     pub(super) lacks_saved: bool,
     /// The connection status and past disconnections of each agent, as the manager observed them.
     pub(super) connections: HashMap<Name, SiteContext>,
+    /// The latest verdict on each agent's doubts that `timelines` reflects.
+    applied_verdicts: HashMap<Name, Option<Verdict>>,
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
@@ -271,7 +273,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     fn update_faults(&mut self, are_new: bool, now: Wall) {
         let mut changed = Vec::new();
         for (agent, replays) in &mut self.replays {
-            let mut has_changed = are_new;
+            // A new or changed verdict is always the last.
+            let verdict = self.connections.get(agent).and_then(|context| context.verdicts.last());
+            let applied = self.applied_verdicts.entry(agent.clone()).or_default();
+            let mut has_changed =
+                std::mem::replace(applied, verdict.copied()) != *applied || are_new;
             for replay in replays.values_mut() {
                 has_changed |= std::mem::take(&mut replay.has_new_faults);
             }
@@ -279,7 +285,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
         for agent in changed {
             if let Some(agent_no) = self.agent_no(&agent) {
-                let faults = network_faults(&self.site_records(&agent), now);
+                let context = self.connections.get(&agent).cloned().unwrap_or_default();
+                let faults = network_faults(&self.site_records(&agent), &context, now);
                 self.timelines.set_faults(&self.layout, agent_no, faults);
             }
         }

@@ -204,6 +204,7 @@ impl Core {
             )?;
         }
         let mut board = self.board();
+        board.restore_verdicts(agent, &state.verdicts);
         for row_state in &state.states {
             board.restore_row(agent, row_state, state.saved);
         }

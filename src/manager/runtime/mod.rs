@@ -286,7 +286,8 @@ impl Core {
     pub(crate) fn unfinished_minutes(&self) -> Vec<(Name, LineQuality)> {
         let (agents, _) = self.board().agents_and_events(self.now());
         let connected = agents.into_iter().filter(|agent| agent.is_connected());
-        connected.filter_map(|agent| Some((agent.name, agent.link?.line?.quality?))).collect()
+        let minutes = connected.filter_map(|agent| Some((agent.name, agent.link?.line?.quality?)));
+        minutes.filter(|(_, quality)| !quality.private).collect()
     }
 
     /// Returns the size on disk, in bytes, of each agent's history. Histories that are not open are

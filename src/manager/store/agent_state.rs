@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::board::RowState;
-use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext};
+use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext, Verdict};
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::net::link::protocol::EpochRange;
@@ -17,7 +17,7 @@ use crate::sys::files::{self, StateFile};
 use crate::sys::log;
 
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
-    boots, compared_up_ms, otherwise_ms, away or Vec::new(); has_compared);
+    boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(); has_compared);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -109,6 +109,8 @@ pub struct AgentState {
     pub otherwise_ms: Option<i64>,
     /// The latest disconnections, oldest first.
     pub away: Vec<Disconnection>,
+    /// What the manager has decided about the agent's latest doubts, oldest first.
+    pub(crate) verdicts: Vec<Verdict>,
 }
 
 impl AgentState {
@@ -156,7 +158,13 @@ impl AgentState {
             is_unexplained: away.unexplained,
         });
         let connected_at = if self.is_away() { None } else { Some(now) };
-        SiteContext { absences: absences.collect(), connected_at, ..SiteContext::default() }
+        let verdicts = self.verdicts.clone();
+        SiteContext {
+            absences: absences.collect(),
+            verdicts,
+            connected_at,
+            ..SiteContext::default()
+        }
     }
 
     /// Marks the disconnections that overlap `span` as having no known cause. For lack of another
@@ -264,6 +272,7 @@ mod tests {
                 is_estimate: Some(true),
                 is_settled: Some(true),
             }],
+            verdicts: vec![Verdict { since: Wall(8), line: true }],
             compared_up_ms: Some(4),
             otherwise_ms: Some(-6),
             away: vec![Disconnection {

@@ -47,7 +47,7 @@ pub fn render(
             IncidentKind::Backup => {
                 backup_bands += time_axis.band(*from, *until, "muted", LOSS_BOTTOM)
             }
-            IncidentKind::Degraded(_) => {}
+            IncidentKind::Degraded(..) => {}
         }
     }
 

@@ -287,7 +287,7 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
         facts.extend(
             since.map(|since| format!("for {}", format_elapsed_coarse(view.now.since(since)))),
         );
-        facts.extend(agent.describe_loss().filter(|_| problem == SiteProblem::Degraded));
+        facts.extend(agent.describe_loss().filter(|_| matches!(problem, SiteProblem::Degraded(_))));
         let facts = facts.join(", with ");
         if !is_headline(agent) {
             let class = if agent.is_lost { StateClass::Unreachable } else { StateClass::Slow };

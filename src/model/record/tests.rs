@@ -102,6 +102,13 @@ fn every_body() -> Vec<Body> {
                 line: Some(PathFault { since: Wall(3), evidence: PathEvidence::Guess }),
                 guessing: true,
                 overruled: true,
+                doubt: Some(crate::model::Doubt {
+                    since: Wall(4),
+                    family: crate::base::units::Family::V6,
+                    networks: 2,
+                    manager: true,
+                    evidence: None,
+                }),
             },
         },
         Body::Began {

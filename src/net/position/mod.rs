@@ -13,7 +13,7 @@ mod linux;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::listen;
-use crate::base::units::Cidr;
+use crate::base::units::{AddressScope, Cidr};
 use crate::model::line::{HostPosition, LANS_MAX};
 
 /// What an interface is connected to.
@@ -89,7 +89,11 @@ impl HostNetwork {
                 continue;
             }
             for network in &interface.networks {
-                if !lans.contains(network) && lans.len() < LANS_MAX {
+                // Without a default route, a public IPv4 network is more likely the way out.
+                let scope = AddressScope::classify(network.address(), |_| false);
+                let is_lan =
+                    self.has_uplink() || network.is_ipv6() || scope != AddressScope::Public;
+                if is_lan && !lans.contains(network) && lans.len() < LANS_MAX {
                     lans.push(*network);
                 }
             }

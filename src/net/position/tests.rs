@@ -147,6 +147,7 @@ fn the_default_route_may_be_replaced_or_missing() {
     for (what, host, expected) in [
         ("a VPN", "forwards eth0=10.0.0.1/24 eth0>192.0.2.9/32 tun0=0.0.0.0/0", "10.0.0.0/24"),
         ("no gateway", "forwards eth0=10.0.0.5/24", "10.0.0.0/24"),
+        ("no gateway at the provider", "wan=198.51.100.2/24 eth0=10.0.0.5/24", "10.0.0.0/24"),
         ("a rented server", "forwards eth0=198.51.100.1/32 eth0>0.0.0.0/0", ""),
     ] {
         assert_eq!(Host::new(host).position(), expected, "{what}");

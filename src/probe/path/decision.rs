@@ -1,16 +1,19 @@
-//! Decides whether an unanswered probe is due to the target, the LAN or the internet connection.
+//! Decides whether unanswered probes are due to their targets, the LAN or the line.
 
 use crate::model::PathEvidence;
 
 /// The number of addresses or networks that must stop responding together to indicate a network
 /// outage rather than a coincidence.
 pub(super) const WIDESPREAD_MIN: usize = 3;
+/// The number of networks from which their failure puts the line in doubt.
+const DOUBTFUL_MIN: usize = 2;
 
 /// The state of a router (the default gateway or the ISP's first router) that is pinged to locate a
 /// network fault. Only pings since the start of the unanswered probe are considered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Reference {
     /// The agent has not discovered this router's address, so it can't ping the router.
+    #[default]
     Missing,
     /// A reply may still arrive: the router has not replied yet, but fewer than three pings have
     /// gone unanswered.
@@ -20,121 +23,145 @@ pub(super) enum Reference {
     Silent,
 }
 
-/// Counts how many distinct addresses (or networks) have stopped responding, and how many may still
-/// respond.
+/// Counts the distinct addresses or networks that have stopped responding together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// The number of addresses or networks that have stopped responding. Those that were already
-    /// unresponsive when the most recent response from any host arrived are not counted.
-    pub silent: usize,
-    /// The number of addresses or networks that may still respond, and so don't count as
-    /// unresponsive yet.
+    pub lost: usize,
+    /// The number of further ones that may yet turn out to have stopped.
     pub awaited: usize,
 }
 
-/// Everything that the agent has observed since an unanswered probe started.
+impl Tally {
+    fn may_reach(self, count: usize) -> bool {
+        self.lost + self.awaited >= count
+    }
+}
+
+/// What the agent has observed in its LAN since an unanswered probe started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Evidence {
-    /// Whether the probe was sent to a public IP address.
-    pub is_public: bool,
-    /// Whether any public IP address has responded since the start of the unanswered probe that is
-    /// being diagnosed.
-    pub has_public_answer: bool,
-    /// Whether any other machine has responded, including the gateway and the ISP's router. A
-    /// response shows that the LAN works.
-    pub has_lan_answer: bool,
+pub(super) struct LanEvidence {
+    /// Whether any other machine has responded, including the routers.
+    pub has_answer: bool,
     pub gateway: Reference,
-    /// The state of the ISP's router, which is the first hop beyond the gateway that has a public
-    /// or carrier-grade NAT address.
-    pub outer: Reference,
-    /// Counts of the unresponsive addresses, both private and public. `addresses.silent` is set to
-    /// zero if all unresponsive addresses are public, because that doesn't show that the LAN is
-    /// down.
+    /// The unresponsive addresses. None count as lost unless a private target is among them.
     pub addresses: Tally,
-    pub public_addresses: Tally,
-    /// Counts of the unresponsive public networks, where a network is a /16 for IPv4 and a /32 for
-    /// IPv6.
-    pub public_networks: Tally,
 }
 
-/// The cause of an unanswered probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Target,
-    Lan(PathEvidence),
-    Line(PathEvidence),
-    /// The cause is undecided until more evidence arrives.
+pub(super) enum LanVerdict {
+    Works,
     Wait,
+    Down(PathEvidence),
 }
 
-/// Returns the cause of an unanswered probe. The first row that matches applies.
-///
-/// | probed address | response from | gateway | ISP's router | unresponsive hosts | cause |
-/// |---|---|---|---|---|---|
-/// | any | a public address | | | | target |
-/// | private | any host | | | | target |
-/// | any | no host | unresponsive | | | LAN |
-/// | any | no host | not found | | three addresses, at least one private | LAN (inferred) |
-/// | private | | | | | target |
-/// | public | | | unresponsive | | internet connection |
-/// | public | | | responds | three networks | internet connection |
-/// | public | | | not found | three public addresses | internet connection (inferred) |
-/// | public | | | | | target |
-///
-/// The verdict is [`Verdict::Wait`] while a pending response from a router or host could still
-/// change which row applies. Targets that the user has configured as connectivity indicators
-/// (anchors) take precedence over this table, but are evaluated by the manager.
-pub(super) fn decide(evidence: &Evidence) -> Verdict {
-    if evidence.has_public_answer {
-        return Verdict::Target;
-    }
-
-    if !evidence.has_lan_answer {
-        let is_awaiting = evidence.addresses.awaited > 0;
-        match evidence.gateway {
-            Reference::Awaited => return Verdict::Wait,
-            Reference::Silent if is_awaiting => return Verdict::Wait,
-            Reference::Silent => return Verdict::Lan(PathEvidence::Gateway),
-            Reference::Missing => match is_widespread(evidence.addresses) {
-                None => return Verdict::Wait,
-                Some(true) => return Verdict::Lan(PathEvidence::Guess),
-                Some(false) => {}
-            },
-            Reference::Answers => {}
-        }
-    }
-    if !evidence.is_public {
-        return Verdict::Target;
-    }
-
-    let (tally, basis) = match evidence.outer {
-        Reference::Awaited => return Verdict::Wait,
-        Reference::Silent if evidence.public_addresses.awaited > 0 => return Verdict::Wait,
-        Reference::Silent => {
-            return match evidence.gateway {
-                Reference::Answers | Reference::Missing => Verdict::Line(PathEvidence::Provider),
-                Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
-            };
-        }
-        // A reply from the presumed ISP router doesn't prove that the internet connection works,
-        // because that router may be on the customer's premises. Instead, base the verdict on how
-        // many public networks have stopped responding.
-        Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
-        Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
+/// Decides whether the LAN is down. It is if nothing responds, and either the gateway is
+/// unresponsive or, without a gateway to ping, three addresses have stopped together.
+pub(super) fn decide_lan(evidence: &LanEvidence) -> LanVerdict {
+    let is_awaiting = evidence.addresses.awaited > 0;
+    let basis = match evidence.gateway {
+        _ if evidence.has_answer => return LanVerdict::Works,
+        Reference::Answers => return LanVerdict::Works,
+        Reference::Awaited => return LanVerdict::Wait,
+        Reference::Silent => PathEvidence::Gateway,
+        Reference::Missing if evidence.addresses.may_reach(WIDESPREAD_MIN) => PathEvidence::Guess,
+        Reference::Missing => return LanVerdict::Works,
     };
-    match is_widespread(tally) {
-        None => Verdict::Wait,
-        Some(true) => Verdict::Line(basis),
-        Some(false) => Verdict::Target,
+    if is_awaiting { LanVerdict::Wait } else { LanVerdict::Down(basis) }
+}
+
+/// What the [far ends](super::far_ends) of one IP family, or of both, and the ISP's router show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct LineEvidence {
+    /// Whether a public address has failed to respond, and none has responded in any way since.
+    pub is_silent: bool,
+    /// Whether some far end has not been tried since then.
+    pub may_respond: bool,
+    pub router: Reference,
+
+    /// The networks of the far ends that have stopped working together.
+    pub networks: Tally,
+    pub addresses: Tally,
+    /// Whether a far end may yet show that the line works.
+    pub is_awaiting: bool,
+    pub is_manager_lost: bool,
+    /// Whether a manager has been reached since the targets stopped.
+    pub is_manager_reached: bool,
+    /// Whether there has been a response since, which a portal or a firewall may have sent.
+    pub has_response: bool,
+    /// Whether one of those responses was a success on a web port.
+    pub has_web_success: bool,
+    /// Whether a far end has answered a ping since. Some blocked lines let pings pass.
+    pub has_echo: bool,
+    pub is_only_web_lost: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum LineVerdict {
+    #[default]
+    Works,
+    /// The far ends raise no doubt, but the router has yet to rule out a cut.
+    AwaitsRouter,
+    Wait,
+    /// The line is in doubt. With evidence, it is down unless another place shows otherwise.
+    Doubt(Option<PathEvidence>),
+    /// The far ends and the ISP's router have all stopped responding.
+    Down,
+}
+
+/// Decides whether the line works. The first row that matches applies.
+///
+/// | evidence | verdict |
+/// |---|---|
+/// | nothing public responds, and neither does the ISP's router | down |
+/// | a manager is reached, and all targets are lost, in two networks | in doubt |
+/// | a manager is reached | works |
+/// | nothing responds at three addresses, and there is no router to ping | presumably down |
+/// | three networks are lost, unless they are websites that respond and pings pass | presumably down |
+/// | a website works and pings pass | works |
+/// | two networks are lost, or a manager is and nothing responds | in doubt |
+/// | otherwise | works |
+///
+/// A router that answers never clears the line. A far end that answers where no portal can does so
+/// before this table is consulted, because the failures before its answer are then not counted.
+pub(super) fn decide_line(evidence: &LineEvidence) -> LineVerdict {
+    let by_far_ends = weigh_far_ends(evidence);
+    match evidence.router {
+        _ if !evidence.is_silent => by_far_ends,
+        Reference::Silent if evidence.may_respond => LineVerdict::Wait,
+        Reference::Silent => LineVerdict::Down,
+        Reference::Awaited if by_far_ends == LineVerdict::Works => LineVerdict::AwaitsRouter,
+        Reference::Awaited => LineVerdict::Wait,
+        Reference::Answers | Reference::Missing => by_far_ends,
     }
 }
 
-/// Returns whether so many addresses or networks have stopped responding at once that a network
-/// outage is the likely cause. Returns `None` if it is too early to tell, because some of them may
-/// still respond.
-fn is_widespread(tally: Tally) -> Option<bool> {
-    if tally.silent + tally.awaited < WIDESPREAD_MIN {
-        return Some(false);
+fn weigh_far_ends(evidence: &LineEvidence) -> LineVerdict {
+    let LineEvidence { networks, addresses, has_response, has_web_success, has_echo, .. } =
+        *evidence;
+    if evidence.is_manager_reached && has_web_success {
+        return LineVerdict::Works;
     }
-    if tally.awaited > 0 { None } else { Some(true) }
+    let may_guess = evidence.router == Reference::Missing
+        && !(has_response || has_echo || evidence.is_manager_reached);
+    let is_open =
+        networks.may_reach(DOUBTFUL_MIN) || (may_guess && addresses.may_reach(WIDESPREAD_MIN));
+    if is_open && evidence.is_awaiting {
+        return LineVerdict::Wait;
+    }
+
+    let may_be_websites = evidence.is_only_web_lost && has_response && has_echo;
+    let may_presume = !(evidence.is_manager_reached || may_be_websites);
+    if may_guess && addresses.lost >= WIDESPREAD_MIN {
+        LineVerdict::Doubt(Some(PathEvidence::Guess))
+    } else if may_presume && networks.lost >= WIDESPREAD_MIN {
+        LineVerdict::Doubt(Some(PathEvidence::Networks))
+    } else if has_web_success && has_echo {
+        LineVerdict::Works
+    } else if networks.lost >= DOUBTFUL_MIN
+        || (evidence.is_manager_lost && !has_response && !evidence.is_awaiting)
+    {
+        LineVerdict::Doubt(None)
+    } else {
+        LineVerdict::Works
+    }
 }

@@ -8,13 +8,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::decision::{Reference, Verdict, decide};
-use super::{
-    Action, Censuses, Fault, Findings, Interruption, LOSSY_MISSES_MIN, PathMonitor, Response,
-    without_awaited_hosts,
-};
+use super::decision::{LanVerdict, decide_lan};
+use super::peers::Census;
+use super::{Action, Fault, Findings, Interruption, LOSSY_MISSES_MIN, PathMonitor, Response};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
+use crate::model::line::LossPlace;
 
 /// The longest time for which a probe result is held back while its cause is unknown. This is about
 /// twice the time needed to detect an unresponsive router (three missed pings).
@@ -113,6 +112,11 @@ impl<T> PathMonitor<T> {
         self.held.iter().map(|held| &held.result)
     }
 
+    /// Returns whether so many results are held back that their cause has to be decided now.
+    pub(super) fn is_full(&self) -> bool {
+        self.held_count >= HELD_MAX
+    }
+
     pub(super) fn take_held(&mut self, target: usize) -> Vec<T> {
         let Some(queue) = self.held.remove(target) else {
             return Vec::new();
@@ -164,14 +168,11 @@ impl<T> PathMonitor<T> {
     /// evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.is_rejected {
-            if self.is_blocked || held.started < self.unblocked_at {
+            if self.is_blocked() || held.started < self.unblocked_at {
                 return Some(true);
             }
-            // Only a target that has just stopped working can be the first sign of a blockade.
-            let standing =
-                self.peers.targets[target].as_ref().and_then(|peer| peer.standing.as_deref());
-            let stopped_at = standing.and_then(|standing| standing.stopped_at);
-            let stopped_at = stopped_at.map(|at| at.max(self.line.recovered));
+            // Only a target that has just stopped working can be the first sign of a blocked line.
+            let stopped_at = self.far_ends.stopped_at(target);
             let is_recent = stopped_at.is_some_and(|at| held.started.since(at) < HOLD_MAX);
             return if is_recent { None } else { Some(false) };
         }
@@ -191,9 +192,10 @@ impl<T> PathMonitor<T> {
     /// begun, a stray loss at another point is all that shows it.
     fn is_behind_lossy_line(&self, target: usize, held: &Held<T>) -> bool {
         let address = self.peers.targets[target].as_ref().and_then(|peer| peer.address);
-        address.filter(|address| self.is_outside_lan(*address)).is_some_and(|address| {
-            self.meter.is_lossy() || self.meter.has_stray_loss(address.ip, held.started)
-        })
+        let is_lan_lossy = self.meter.place() == Some(LossPlace::Lan);
+        address.filter(|address| is_lan_lossy || self.is_outside_lan(*address)).is_some_and(
+            |address| self.meter.is_lossy() || self.meter.has_stray_loss(address.ip, held.started),
+        )
     }
 
     /// Returns how many consecutive unanswered probes were attributed to `target` rather than to
@@ -216,8 +218,8 @@ impl<T> PathMonitor<T> {
     /// Releases the buffered probe results for which it is now known whether the agent's own
     /// network caused the failure. For newly buffered failures, requests probes of other hosts to
     /// test the network.
-    pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
-        let is_full = self.held_count >= HELD_MAX;
+    pub(super) fn release_held(&mut self, census: &Census, now: Mono) {
+        let is_full = self.is_full();
         for (target, mut queue) in std::mem::take(&mut self.held.0) {
             // Another interruption may follow before the results in front have been released.
             for held in &mut queue {
@@ -227,12 +229,12 @@ impl<T> PathMonitor<T> {
             while let Some(mut held) = queue.pop_front() {
                 let is_overdue = is_full || now.since(held.started) >= HOLD_MAX;
                 let mut verdict = self.obvious_verdict(target, &held);
-                if verdict.is_none() && held.is_rejected {
-                    verdict = (is_overdue || !self.may_be_blocked).then_some(false);
-                } else if verdict.is_none() && is_overdue {
-                    verdict = Some(self.force_verdict(&held, censuses, now));
+                if verdict.is_none() && is_overdue {
+                    verdict = Some(false);
+                } else if verdict.is_none() && held.is_rejected {
+                    verdict = (!self.awaits_far_ends()).then_some(false);
                 } else if verdict.is_none() {
-                    verdict = self.judge(target, &mut held, &queue, censuses, now);
+                    verdict = self.judge(target, &mut held, &queue, census, now);
                 }
                 let Some(is_excused) = verdict else {
                     queue.push_front(held);
@@ -265,13 +267,13 @@ impl<T> PathMonitor<T> {
         target: usize,
         held: &mut Held<T>,
         later: &VecDeque<Held<T>>,
-        censuses: &Censuses,
+        census: &Census,
         now: Mono,
     ) -> Option<bool> {
         // A brief network outage can explain the failure only if the target was not already
         // failing.
         let Some(interruption) = held.interruption.filter(|_| self.counted(target) == 0) else {
-            if !self.is_counted(held, censuses, now) {
+            if !self.is_counted(held, census, now) {
                 return None;
             }
             return self.judge_against_loss(target, held, later);
@@ -289,7 +291,7 @@ impl<T> PathMonitor<T> {
                 }
                 Some(true)
             }
-            Some(next) if self.is_counted(next, censuses, now) => {
+            Some(next) if self.is_counted(next, census, now) => {
                 self.judge_against_loss(target, held, later)
             }
             Some(_) => None,
@@ -335,31 +337,9 @@ impl<T> PathMonitor<T> {
 
     /// Returns whether the evidence shows that the failed probe in `held` was caused by the target
     /// rather than by the agent's network.
-    fn is_counted(&self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
-        let may_be_blocked = self.may_be_blocked && held.scope == AddressScope::Public;
-        !may_be_blocked
-            && decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
-    }
-
-    /// Decides the cause of a failed probe without waiting for more evidence. Returns `true` if the
-    /// agent's own network is to blame, in which case the LAN or the internet connection is also
-    /// marked as down.
-    fn force_verdict(&mut self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
-        let mut evidence =
-            without_awaited_hosts(self.evidence(held.scope, held.started, censuses, now));
-        for reference in [&mut evidence.gateway, &mut evidence.outer] {
-            if *reference == Reference::Awaited {
-                *reference = Reference::Missing;
-            }
-        }
-        let verdict = decide(&evidence);
-        for scope in [AddressScope::Private, AddressScope::Public] {
-            if let Some(fault) = self.fault_of(scope, verdict, censuses) {
-                self.part_mut(scope).fault = Some(fault);
-                return true;
-            }
-        }
-        false
+    fn is_counted(&self, held: &Held<T>, census: &Census, now: Mono) -> bool {
+        decide_lan(&self.lan_evidence(held.started, census, now)) == LanVerdict::Works
+            && (held.scope != AddressScope::Public || !self.may_be_line(held.started))
     }
 
     /// Returns the brief network outages that may have caused the failure in `held`, because they

@@ -4,17 +4,17 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::blockade::TOGETHER;
+use super::far_ends::{TOGETHER, side_of};
 use super::meter::{FirstPacket, Quality};
 use super::peers::Address;
 use super::provider::Provider;
-use super::reference::{HopPing, HopReply, Purpose, is_provider_address};
+use super::reference::{HopPing, HopReply, Purpose};
 use super::trace::{Subject, TracedPath};
 use super::{Action, Observation, PathMonitor, REPEAT_INTERVAL, Response};
 use crate::base::json::object_fields;
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Family};
 use crate::model::Mono;
-use crate::model::line::{LineAddresses, LineSettings, LossThreshold};
+use crate::model::line::{HostPosition, LineAddresses, LineSettings, LossPlace, LossThreshold};
 
 /// How long a target behind the line, such as one in a VPN, gets to return before it is traced.
 const RETURNS_WITHIN: Duration = Duration::from_secs(60);
@@ -25,10 +25,17 @@ pub(crate) struct LineState {
     pub threshold: LossThreshold,
     pub addresses: LineAddresses,
     pub is_degraded: bool,
+    pub place: LossPlace,
+    /// Whether the line is in doubt, so that a refusal after a restart may still be its fault.
     pub is_blocked: bool,
+    /// The families in which a far end has answered.
+    pub families: Option<Family>,
+    /// See [`LineSettings::settles_doubts`].
+    pub settles_doubts: bool,
 }
 
-object_fields!(LineState: threshold, addresses, is_degraded, is_blocked or false);
+object_fields!(LineState: threshold, addresses, is_degraded, place or LossPlace::Line,
+    is_blocked or false, families, settles_doubts or false);
 
 impl<T> PathMonitor<T> {
     /// Restores the state from before the agent restarted.
@@ -37,9 +44,9 @@ impl<T> PathMonitor<T> {
         self.provider = Provider::new(state.addresses.provider);
         self.public_address = state.addresses.public;
         if state.is_degraded {
-            self.meter.resume_degradation(now);
+            self.meter.resume_degradation(state.place, now);
         }
-        self.restarted_blocked_at = state.is_blocked.then_some(now);
+        self.before_restart = Some((state, now));
         self.summary.line = state;
     }
 
@@ -47,12 +54,17 @@ impl<T> PathMonitor<T> {
     pub fn configure_line(&mut self, settings: LineSettings, now: Mono) {
         self.meter.threshold = settings.threshold;
         self.public_address = settings.public;
+        self.summary.line.settles_doubts = settings.settles_doubts;
         self.advance(now);
     }
 
-    /// Sets this host's addresses on its default routes, whose subnets are the LAN.
-    pub fn set_own_addresses(&mut self, addresses: Vec<IpAddr>) {
-        self.own_addresses = addresses;
+    /// Sets this host's addresses on its default routes, and where it is in its site's network.
+    pub fn set_position(&mut self, addresses: &[IpAddr], position: HostPosition) {
+        self.lan_address = addresses.iter().copied().find(IpAddr::is_ipv4);
+        for routers in &mut self.routers {
+            routers.set_router(position.is_router);
+        }
+        self.position = position;
     }
 
     /// Returns the quality since the last record, or `None` if no public address is known.
@@ -60,62 +72,87 @@ impl<T> PathMonitor<T> {
         self.meter.quality(now)
     }
 
+    /// Classifies `ip`. A public address counts as private if it is on this side of the line.
+    pub(super) fn classify(&self, ip: IpAddr) -> Address {
+        let scope = AddressScope::classify(ip, self.is_own_address);
+        // The site's own public address is answered by the gateway.
+        let is_near = self.is_in_lan(ip) || Some(ip) == self.public_address;
+        Address { ip, scope: if is_near { scope.min(AddressScope::Private) } else { scope } }
+    }
+
+    fn is_in_lan(&self, ip: IpAddr) -> bool {
+        self.position.lans.iter().any(|lan| lan.contains(ip))
+    }
+
     /// Returns whether `address` is outside the LAN, as far as that is known.
     pub(super) fn is_outside_lan(&self, address: Address) -> bool {
-        let own = self.own_addresses.iter().find(|own| own.is_ipv6() == address.ip.is_ipv6());
         let is_link_local = matches!(address.ip, IpAddr::V4(v4) if v4.is_link_local())
             || matches!(address.ip, IpAddr::V6(v6) if v6.is_unicast_link_local());
-        match own {
-            _ if address.scope == AddressScope::Own || is_link_local => false,
-            Some(own) => subnet_of(*own) != subnet_of(address.ip),
-            None => address.scope == AddressScope::Public,
+        match address.scope {
+            AddressScope::Own => false,
+            AddressScope::Private if is_link_local || self.position.lans.is_empty() => false,
+            AddressScope::Private => {
+                !self.is_in_lan(address.ip) && Some(address.ip) != self.public_address
+            }
+            AddressScope::Public => true,
         }
     }
 
-    /// Offers a host that has just responded as a point at which to measure the line.
-    pub(super) fn offer_host(&mut self, address: Address, now: Mono) {
-        // The site's own public address is answered by the gateway.
-        let is_beyond = self.is_outside_lan(address) && Some(address.ip) != self.public_address;
-        if is_beyond && self.may_ping(address) {
-            self.meter.offer_host(address.ip, now);
+    /// Offers a manager that has just responded as a point at which to measure the path.
+    pub(super) fn offer_manager(&mut self, address: Address, now: Mono) {
+        if self.is_outside_lan(address) && self.reach.denial_reason(address.ip).is_none() {
+            self.meter.offer_host(address, true, now);
         }
     }
 
     pub(super) fn measure_probe(&mut self, observation: &Observation, address: Address, now: Mono) {
-        if address.scope != AddressScope::Public || self.is_cut_off(AddressScope::Public) {
+        let Observation { target, started, response, .. } = *observation;
+        if self.is_cut_off(AddressScope::Public) {
             return;
         }
-        if observation.response == Response::Answered && !observation.is_rejected {
-            self.offer_host(address, now);
+        if response == Response::Answered && !observation.is_rejected && self.may_ping(address) {
+            self.meter.offer_host(address, false, now);
         }
-        let Observation { target, started, .. } = *observation;
         if let Some(slow) = observation.slow_ip {
             self.meter.record_probe(slow.to_canonical(), target, FirstPacket::Lost, started);
         }
-        if let Some(packet) = observation.first_packet {
+        let Some(packet) = observation.first_packet else { return };
+        if self.is_outside_lan(address) {
             self.meter.record_probe(address.ip, target, packet, started);
+        } else if response == Response::Answered {
+            self.meter.record_device_probe(packet, started);
         }
     }
 
-    /// Measures a ping of the ISP's router or a search for it, and follows that router's address.
+    /// Measures a ping of a router or a search for one, and follows the address of the ISP's router.
     pub(super) fn measure_router(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let has_replied = matches!(reply, HopReply::TimeExceeded(_));
-        let is_measured = matches!(ping.purpose, Purpose::Outer | Purpose::ExtraOuter)
-            && (has_replied || reply == HopReply::Lost);
-        if is_measured && !self.is_cut_off(AddressScope::Public) {
-            self.meter.record_router_ping(ping, has_replied);
+        if side_of(ping.destination) != self.main_side {
+            return;
         }
+        let has_replied = matches!(reply, HopReply::TimeExceeded(_) | HopReply::Echo(_));
+        if (has_replied || reply == HopReply::Lost) && !self.is_cut_off(AddressScope::Public) {
+            match ping.purpose {
+                Purpose::Outer | Purpose::ExtraOuter => {
+                    self.meter.record_router_ping(ping, has_replied);
+                }
+                Purpose::Gateway | Purpose::ExtraGateway => {
+                    self.meter.record_gateway_ping(ping.sent, has_replied);
+                }
+                _ => {}
+            }
+        }
+        let routers = &mut self.routers[self.main_side];
         match reply {
-            HopReply::TimeExceeded(router) if ping.ttl > 1 && is_provider_address(router) => {
+            HopReply::TimeExceeded(router) if routers.is_provider(ping, router) => {
                 self.summary.cannot_trace = false;
                 if self.provider.record_reply(router) {
                     // On another line, the ISP's first router may be nearer.
-                    self.references.request_search();
+                    routers.request_search();
                 } else if self.provider.is_in_doubt() {
-                    self.references.bring_forward(now);
+                    routers.bring_forward(now);
                 }
             }
-            _ if ping.purpose == Purpose::Search && self.references.has_given_up() => {
+            _ if ping.purpose == Purpose::Search && routers.has_given_up() => {
                 self.provider = Provider::default();
             }
             _ => {}
@@ -125,7 +162,7 @@ impl<T> PathMonitor<T> {
     /// Requests a trace for a fault or degradation of the line that has just begun.
     pub(super) fn trace_line(&mut self) {
         let mut addresses = self.peers.addresses().filter(|address| self.may_ping(*address));
-        let destination = self.references.destination.or_else(|| Some(addresses.next()?.ip));
+        let destination = self.references().destination.or_else(|| Some(addresses.next()?.ip));
         drop(addresses);
         if let Some(destination) = destination {
             self.tracer.request(Subject::Line, destination);
@@ -176,17 +213,23 @@ impl<T> PathMonitor<T> {
         if self.meter.is_degraded() && !was_degraded {
             self.trace_line();
         }
-        self.references.expects_misses = self.meter.is_lossy() || self.meter.wants_router_pings();
+        for routers in &mut self.routers {
+            routers.expects_misses =
+                self.meter.is_lossy() || self.meter.wants_router_ping(Purpose::ExtraOuter);
+            routers.is_slow = self.meter.is_slow;
+        }
         // A target may have failed because of the line, whose own trace should not have to wait.
         let is_recovering =
             self.line.recovered > Mono(0) && now.since(self.line.recovered) < RETURNS_WITHIN;
         self.tracer.defers_targets = is_recovering
             || self.is_cut_off(AddressScope::Public)
-            || self.references.is_missing_outer();
+            || self.references().is_missing_outer();
         self.summary.line.threshold = self.meter.threshold;
         self.summary.line.is_degraded = self.meter.is_degraded();
-        self.restarted_blocked_at.take_if(|at| now.since(*at) > TOGETHER);
-        self.summary.line.is_blocked = self.is_blocked || self.restarted_blocked_at.is_some();
+        self.summary.line.place = self.meter.place().unwrap_or_default();
+        self.before_restart.take_if(|(_, at)| now.since(*at) > TOGETHER);
+        self.summary.line.is_blocked = self.outlook(Family::Any).doubt.is_some()
+            || self.before_restart.is_some_and(|(state, _)| state.is_blocked);
 
         // An agent that only talks to its own host has no line to describe.
         if !self.uses_network {
@@ -196,20 +239,12 @@ impl<T> PathMonitor<T> {
         let addresses = LineAddresses {
             provider: self.provider.address,
             public: self.public_address,
-            lan: self.own_addresses.iter().copied().find(IpAddr::is_ipv4),
+            lan: self.lan_address,
         };
         if addresses != self.summary.line.addresses || now >= self.addresses_due {
             self.summary.line.addresses = addresses;
             self.addresses_due = now.after(REPEAT_INTERVAL);
             self.actions.push_back(Action::Addresses(addresses));
         }
-    }
-}
-
-/// Returns the /24 network of an IPv4 address, or the /64 network of an IPv6 address.
-fn subnet_of(ip: IpAddr) -> IpAddr {
-    match ip {
-        IpAddr::V4(v4) => IpAddr::V4((u32::from(v4) >> 8 << 8).into()),
-        IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 64 << 64).into()),
     }
 }

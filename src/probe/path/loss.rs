@@ -22,11 +22,14 @@ const HISTORY: Duration = Duration::from_secs(900);
 /// Maximum number of packets. This covers more than five minutes at the highest rate.
 const PACKETS_MAX: usize = 4096;
 /// Newer packets are ignored, because their replies are known before their losses.
-const SETTLED_AFTER: Duration = Duration::from_secs(3);
+const SETTLED_AFTER: Duration = Duration::from_secs(6);
 /// This many consecutive losses are an outage.
 pub(super) const OUTAGE_RUN_MIN: usize = 5;
 /// By how many standard deviations a point must lose more than another to be left out.
 const WORSE_Z_MIN: f64 = 3.5;
+/// By how many standard deviations the router must lose less than the hosts to be left out. Leaving
+/// it out by mistake costs only some packets.
+const CLEANER_Z_MIN: f64 = 2.0;
 /// The fewest losses for which the normal approximation of that comparison is good enough.
 const WORSE_LOST_MIN: u64 = 3;
 /// The highest probability of all losses hitting one point by chance at which that point is left out.
@@ -127,11 +130,39 @@ impl PacketLog {
         self.packets.retain(|packet| !period.contains(&packet.sent));
     }
 
+    /// Counts all settled packets to `point` within `window` before `now`.
+    pub fn count(&self, point: usize, window: Duration, now: Mono) -> Count {
+        let mut count = Count::default();
+        let ages = SETTLED_AFTER..=window;
+        let packets = self.packets.iter().filter(|packet| {
+            usize::from(packet.point) == point && ages.contains(&now.since(packet.sent))
+        });
+        packets.for_each(|packet| count.add(packet));
+        count
+    }
+
     /// Returns the packets that measure the line.
     pub fn common(&self, now: Mono) -> CommonLoss {
         let mut packets = self.measured(now);
-        let is_worse = find_worse_points(&packets);
-        packets.retain(|packet| !is_worse[usize::from(packet.point)]);
+        let minutes = packets.chunk_by(|a, b| a.sent.0 / MINUTE_US == b.sent.0 / MINUTE_US);
+        let minutes: Vec<[Count; POINTS]> = minutes.map(count_by_point).collect();
+        // A clean router doesn't outvote a host, so points are only compared with hosts.
+        let is_worse: [bool; POINTS] = std::array::from_fn(|point| {
+            let mut hosts = (ROUTER + 1..POINTS).filter(|host| *host != point);
+            hosts.any(|host| {
+                loses_more(minutes.iter().map(|counts| [counts[point], counts[host]]), WORSE_Z_MIN)
+            })
+        });
+        let hosts_and_router = minutes.iter().map(|counts| {
+            let hosts = (ROUTER + 1..POINTS).filter(|host| !is_worse[*host]);
+            [
+                hosts.fold(Count::default(), |sum, host| Count::sum(&[sum, counts[host]])),
+                counts[ROUTER],
+            ]
+        });
+        let mut is_left_out = is_worse;
+        is_left_out[ROUTER] |= loses_more(hosts_and_router, CLEANER_Z_MIN);
+        packets.retain(|packet| !is_left_out[usize::from(packet.point)]);
         CommonLoss { packets, is_worse }
     }
 
@@ -218,30 +249,23 @@ fn count_by_point(packets: &[Packet]) -> [Count; POINTS] {
     counts
 }
 
-/// Returns for each point whether it loses significantly more than some other point.
-fn find_worse_points(packets: &[Packet]) -> [bool; POINTS] {
-    let minutes = packets.chunk_by(|a, b| a.sent.0 / MINUTE_US == b.sent.0 / MINUTE_US);
-    let minutes: Vec<[Count; POINTS]> = minutes.map(count_by_point).collect();
-    std::array::from_fn(|point| {
-        (0..POINTS).any(|other| other != point && loses_more(&minutes, point, other))
-    })
-}
-
-/// Compares two points minute by minute (the Mantel-Haenszel test). Their totals are not comparable,
+/// Returns whether the first of two points loses more than the second, by `z_min` standard deviations.
+///
+/// They are compared minute by minute (the Mantel-Haenszel test). Their totals are not comparable,
 /// because some points get extra pings just when the line is losing packets.
-fn loses_more(minutes: &[[Count; POINTS]], point: usize, other: usize) -> bool {
+fn loses_more(minutes: impl Iterator<Item = [Count; 2]>, z_min: f64) -> bool {
     let mut lost = 0;
     let mut expected = 0.0;
     let mut variance = 0.0;
-    for counts in minutes.iter().filter(|counts| counts[point].sent > 0 && counts[other].sent > 0) {
-        let both = Count::sum(&[counts[point], counts[other]]);
-        let share = counts[point].sent as f64 / both.sent as f64;
-        lost += counts[point].lost;
+    for [first, second] in minutes.filter(|counts| counts.iter().all(|count| count.sent > 0)) {
+        let both = Count::sum(&[first, second]);
+        let share = first.sent as f64 / both.sent as f64;
+        lost += first.lost;
         expected += share * both.lost as f64;
         variance += share * (1.0 - share) * (both.lost * (both.sent - both.lost)) as f64
             / (both.sent - 1) as f64;
     }
-    lost >= WORSE_LOST_MIN && lost as f64 - expected > WORSE_Z_MIN * variance.sqrt()
+    lost >= WORSE_LOST_MIN && lost as f64 - expected > z_min * variance.sqrt()
 }
 
 /// Returns whether consecutive packets with the same fate are losses at more than one point.
@@ -276,7 +300,7 @@ impl LoneLoss {
 #[derive(Debug)]
 pub(super) struct CommonLoss {
     packets: Vec<Packet>,
-    /// For each point, whether it is left out because it loses more than another.
+    /// For each point, whether it is left out because it loses more than a host.
     pub is_worse: [bool; POINTS],
 }
 

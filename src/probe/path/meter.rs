@@ -3,25 +3,30 @@
 //! The measurements come for free from the pings of the ISP's router, and from the probes of a few
 //! public hosts. Those are too few to tell 20 % loss from bad luck within minutes, so the meter
 //! sends extra pings while the loss looks high. It sends them to the hosts that have lost the
-//! least, because a single host without loss clears the line.
+//! least, because a single host without loss clears the line. A manager that can't be pinged is
+//! measured with connections instead.
+//!
+//! The loss is what the hosts have in common. The routers only say where it happens, as in `mtr`.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::loss::{CommonLoss, Count, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
-use super::peers::network_of;
-use super::reference::{ECHO_TTL, HopPing, HopReply, Purpose};
-use crate::model::line::{LineLatency, LineQuality, LossThreshold};
-use crate::model::{Mono, micros, millis};
+use super::peers::Address;
+use super::reference::{HopPing, HopReply, Purpose};
+use crate::base::units::AddressScope;
+use crate::model::line::{LineLatency, LineQuality, LossPlace, LossThreshold};
+use crate::model::{INITIAL_RTO_US, Mono, micros, millis, network_of};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The period of the first record is short, so that a new site soon has figures.
 const FIRST_PERIOD: Duration = Duration::from_secs(15);
-/// How long the loss must be low for a degraded line to recover. It is also the longest window.
+/// How long the loss must be low for a degraded line to recover.
 const RECOVERY: Duration = Duration::from_secs(300);
-/// The windows in which loss is sought. The short ones find heavy loss quickly.
-const WINDOWS: [Duration; 4] =
-    [Duration::from_secs(30), MINUTE, Duration::from_secs(120), RECOVERY];
+/// The windows in which loss is sought. The short ones find heavy loss quickly, and the longest is
+/// for a host that can't ping.
+const WINDOWS: [Duration; 5] =
+    [Duration::from_secs(30), MINUTE, Duration::from_secs(120), RECOVERY, Duration::from_secs(600)];
 
 /// The share of the threshold from which the loss is in doubt.
 const DOUBT_SHARE: f64 = 0.7;
@@ -33,10 +38,16 @@ const POOLED_EVIDENCE_MIN: f64 = 10.0;
 const POINT_EVIDENCE_MIN: f64 = 8.0;
 /// The losses with which a point confirms the loss of the others.
 const CONFIRMING_LOST_MIN: u64 = 3;
+/// The same for a manager that gets only a few connections a minute.
+const CONFIRMING_CONNECTIONS_MIN: u64 = 2;
 /// The packets that it takes for those losses not to be a short outage of the host.
 const CONFIRMING_SENT_MIN: u64 = 10;
 /// A router that limits its replies never answers this many quick pings in a row.
 const UNLIMITED_REPLIES_MIN: u64 = 3;
+/// A router is clean if it has hardly lost a packet while this many were to be expected.
+const EXPECTED_LOST_MIN: f64 = 7.0;
+/// How long the announcement of a loss waits for the routers to show its place.
+const PLACING_MAX: Duration = Duration::from_secs(90);
 /// The loss from which a router is suspected of limiting its replies.
 const LIMITED_LOSS_MIN: f64 = 0.1;
 /// The number of packets from which the absence of loss means something.
@@ -54,7 +65,11 @@ const IDLE_PACE: Duration = Duration::from_secs(20);
 const FAST_ROUND_COST: Duration = Duration::from_secs(20);
 /// The cost of the fast rounds that can be sent in a row: five minutes of them.
 const FAST_CREDIT: Duration = Duration::from_secs(6000);
-const ECHO_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time between connections that measure a degraded line.
+const DEGRADED_CONNECTION_PACE: Duration = Duration::from_secs(20);
+/// How far a handshake may be from a whole number of retransmission timeouts, beyond the round-trip
+/// time, to count as a loss.
+const RETRANSMISSION_TOLERANCE_US: u64 = 200_000;
 /// How long a host that ignores pings is left alone.
 const ECHO_RETRY_AFTER: Duration = Duration::from_secs(600);
 /// Minimum time between two probes of a host that are measured, which bounds the number of packets.
@@ -68,7 +83,15 @@ const ROUND_TRIPS_MAX: usize = 256;
 pub(crate) enum FirstPacket {
     /// Contains the round-trip time in microseconds, unless it includes the server's work.
     Answered(Option<u64>),
+    /// A handshake took this many microseconds, which is long enough for a retransmission.
+    Late(u64),
     Lost,
+}
+
+impl FirstPacket {
+    pub fn of_handshake(us: u64) -> FirstPacket {
+        if us < INITIAL_RTO_US { FirstPacket::Answered(Some(us)) } else { FirstPacket::Late(us) }
+    }
 }
 
 /// [`LineQuality`] with a monotonic time for the start of the degradation.
@@ -78,10 +101,12 @@ pub(crate) struct Quality {
     pub degraded: Option<Mono>,
 }
 
-/// A public host that is used as a point.
+/// A far end that is used as a point, or a manager at a private address for lack of one.
 #[derive(Debug)]
 struct Host {
     ip: IpAddr,
+    is_private: bool,
+    is_manager: bool,
     /// The index of the one target whose probes are measured, if any.
     target: Option<usize>,
     probed_at: Option<Mono>,
@@ -92,7 +117,10 @@ struct Host {
     seen_at: Mono,
     /// Whether the host answers pings. Until it does, an unanswered ping is not a loss.
     answers_echo: bool,
+    echoed_at: Mono,
     missed_echoes: usize,
+    /// The latest round-trip time, in microseconds.
+    latest_us: Option<u64>,
     /// The round-trip times of the current period, in microseconds.
     round_trips: Vec<u64>,
 }
@@ -102,11 +130,65 @@ impl Host {
         self.missed_echoes < OUTAGE_RUN_MIN
             || self.pinged_at.is_none_or(|at| now.since(at) >= ECHO_RETRY_AFTER)
     }
+
+    fn ignores_pings(&self) -> bool {
+        !self.answers_echo && self.missed_echoes > 0
+    }
+}
+
+/// How a router has been answering its pings.
+#[derive(Debug, Default)]
+struct Router {
+    replied_at: Option<Mono>,
+    /// The number of consecutive pings that it has answered.
+    replies: u64,
+    /// When it last answered so many pings in a row that it can't be limiting its replies.
+    unlimited_at: Option<Mono>,
+}
+
+impl Router {
+    fn record(&mut self, sent: Mono, has_replied: bool) {
+        let is_quick = self.replied_at.is_some_and(|at| sent.since(at) < SLOW_PACE / 2);
+        self.replies = if is_quick { self.replies + 1 } else { 1 };
+        if has_replied {
+            self.replied_at = self.replied_at.max(Some(sent));
+        } else {
+            self.replies = 0;
+        }
+        if self.replies >= UNLIMITED_REPLIES_MIN {
+            self.unlimited_at = Some(sent);
+        }
+    }
+
+    fn is_present(&self, now: Mono) -> bool {
+        self.replied_at.is_some_and(|at| now.since(at) < MINUTE)
+    }
+
+    /// Returns whether it has recently shown that it doesn't limit its replies.
+    fn is_unlimited(&self, now: Mono) -> bool {
+        self.unlimited_at.is_some_and(|at| now.since(at) < RECOVERY)
+    }
+
+    /// Returns whether it loses about as much as the hosts behind it, or `None` if it is too early to
+    /// tell. `own` and `hosts` count the same period.
+    fn shares(&self, own: Count, hosts: Count, is_overdue: bool, now: Mono) -> Option<bool> {
+        let ratio = own.rate() / hosts.rate();
+        let is_similar = (0.5..=3.0).contains(&ratio) && self.is_unlimited(now);
+        let lost_min = if is_overdue { CONFIRMING_LOST_MIN } else { 2 * CONFIRMING_LOST_MIN };
+        if is_similar && own.lost >= lost_min {
+            return Some(true);
+        }
+        // A short burst of losses at the hosts overstates what the router should have lost.
+        let expected = own.sent as f64 * hosts.rate().min(0.25);
+        let is_cleaner = ratio < 0.2 && expected >= EXPECTED_LOST_MIN;
+        (is_cleaner || is_overdue || own.sent == 0).then_some(false)
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Degradation {
     since: Mono,
+    place: LossPlace,
     /// The last loss at which the recent loss was at least half the threshold.
     lossy_at: Mono,
 }
@@ -114,7 +196,9 @@ struct Degradation {
 impl Degradation {
     /// Returns the loss in the last minutes in which it was high, if enough packets were sent.
     fn loss_per_mille(self, common: &CommonLoss) -> Option<u64> {
-        let Count { sent, lost } = common.between(self.since, self.lossy_at, RECOVERY);
+        // The onset is where the loss looks worst, so a short time since then overstates it.
+        let from = self.since.min(Mono(self.lossy_at.0.saturating_sub(micros(WINDOWS[0]))));
+        let Count { sent, lost } = common.between(from, self.lossy_at, RECOVERY);
         (sent >= CONFIRMING_SENT_MIN).then(|| 1000 * lost / sent)
     }
 }
@@ -124,12 +208,14 @@ pub(super) struct LineMeter {
     pub threshold: LossThreshold,
     /// The hosts by the index of their point. The entry for the router stays empty.
     hosts: [Option<Host>; POINTS],
-    router_replied_at: Option<Mono>,
-    /// The number of consecutive pings that the router has answered.
-    router_replies: u64,
-    /// When the router last answered so many pings in a row that it can't be limiting its replies.
-    router_unlimited_at: Option<Mono>,
+    router: Router,
     log: PacketLog,
+    gateway: Router,
+    /// The packets to the gateway or, if it can't be pinged, to the devices in the LAN.
+    lan_log: PacketLog,
+    device_probed_at: Mono,
+    /// Whether the latest round trip took so long that a timeout or a slow handshake shows no loss.
+    pub is_slow: bool,
     /// Packets that were sent before this time belong to an outage.
     counts_from: Mono,
     /// When the latest lost packet was sent.
@@ -159,8 +245,13 @@ pub(super) struct LineMeter {
 
 impl LineMeter {
     /// Continues a degradation that was in progress when the agent stopped.
-    pub fn resume_degradation(&mut self, now: Mono) {
-        self.degradation = Some(Degradation { since: now, lossy_at: now });
+    pub fn resume_degradation(&mut self, place: LossPlace, now: Mono) {
+        self.degradation = Some(Degradation { since: now, place, lossy_at: now });
+    }
+
+    /// Returns where packets are lost, if the line is degraded.
+    pub fn place(&self) -> Option<LossPlace> {
+        self.degradation.map(|degradation| degradation.place)
     }
 
     pub fn is_degraded(&self) -> bool {
@@ -177,16 +268,36 @@ impl LineMeter {
     /// or since, and has responded afterwards.
     pub fn has_stray_loss(&self, except: IpAddr, at: Mono) -> bool {
         let hosts = self.hosts().filter(|(_, host)| host.ip != except);
-        let router = self.router_replied_at.map(|replied_at| (ROUTER, replied_at));
+        let router = self.router.replied_at.map(|replied_at| (ROUTER, replied_at));
         hosts.map(|(point, host)| (point, host.seen_at)).chain(router).any(|(point, seen_at)| {
             let lost_at = self.log.first_partial_loss(point, STRAY_LOSS_WITHIN, at);
             !self.is_worse[point] && lost_at.is_some_and(|lost_at| lost_at < seen_at)
         })
     }
 
-    /// Returns whether the ISP's router gets an extra ping with each round.
-    pub fn wants_router_pings(&self) -> bool {
-        (self.is_in_doubt || self.is_degraded()) && !self.is_worse[ROUTER]
+    /// Returns whether an extra ping of a router with this `purpose` is sent with each round.
+    pub fn wants_router_ping(&self, purpose: Purpose) -> bool {
+        match purpose {
+            Purpose::ExtraGateway => self.is_in_doubt,
+            _ => (self.is_in_doubt || self.is_degraded()) && !self.is_worse[ROUTER],
+        }
+    }
+
+    /// Returns the manager that has to be measured with connections, and the time between them. Zero
+    /// means as often as is allowed.
+    pub fn connections(&self) -> Option<(IpAddr, Duration)> {
+        let (_, manager) =
+            self.hosts().find(|(_, host)| host.is_manager && host.ignores_pings())?;
+        let pace = match self.extra_pace(self.last_round) {
+            Some(FAST_PACE) => Duration::ZERO,
+            Some(_) => DEGRADED_CONNECTION_PACE,
+            // The router and another host are enough to notice loss.
+            None if self.router.is_present(self.last_round) && self.hosts().count() > 1 => {
+                return None;
+            }
+            None => MINUTE,
+        };
+        Some((manager.ip, pace))
     }
 
     fn extra_pace(&self, now: Mono) -> Option<Duration> {
@@ -204,25 +315,40 @@ impl LineMeter {
         self.hosts().find(|(_, host)| host.ip == ip).map(|(point, _)| point)
     }
 
-    /// Offers a public host that has just responded as a point.
-    pub fn offer_host(&mut self, ip: IpAddr, now: Mono) {
+    /// Offers a host that has just responded as a point. A private one is only used for lack of a
+    /// public one.
+    pub fn offer_host(&mut self, address: Address, is_manager: bool, now: Mono) {
+        let Address { ip, scope } = address;
         if let Some(host) = self.point_of(ip).and_then(|point| self.hosts[point].as_mut()) {
             host.seen_at = now;
+            host.is_manager |= is_manager;
+            return;
+        }
+        let is_private = scope != AddressScope::Public;
+        if !is_private {
+            self.retain_hosts(|ip| AddressScope::classify(ip, |_| false) == AddressScope::Public);
+        } else if self.hosts().next().is_some() {
             return;
         }
         let Some(point) = self.vacancy_for(ip, now) else { return };
         self.log.remove_point(point);
         self.hosts[point] = Some(Host {
             ip,
+            is_private,
+            is_manager,
             target: None,
             probed_at: None,
             was_timed: false,
             pinged_at: None,
             seen_at: now,
             answers_echo: false,
+            echoed_at: Mono(0),
             missed_echoes: 0,
+            latest_us: None,
             round_trips: Vec::new(),
         });
+        // Find out at once whether a manager answers pings, which may have to test it.
+        self.wants_round |= is_manager;
         if self.period.is_none() {
             self.period = Some((now, now.after(FIRST_PERIOD)));
         }
@@ -263,6 +389,10 @@ impl LineMeter {
         }
         host.target = Some(target);
         host.probed_at = Some(sent);
+        // The probe's timeout may be shorter than the round trip.
+        if self.is_slow && packet == FirstPacket::Lost {
+            return;
+        }
         // A single loss must not cause a ping, whose reply would dilute it.
         let is_timed = matches!(packet, FirstPacket::Answered(Some(_)));
         if std::mem::replace(&mut host.was_timed, is_timed) || is_timed {
@@ -273,37 +403,58 @@ impl LineMeter {
 
     /// Measures a ping of the ISP's router. It has no round-trip time, because `ping` prints none.
     pub fn record_router_ping(&mut self, ping: &HopPing, has_replied: bool) {
-        let is_quick = self.router_replied_at.is_some_and(|at| ping.sent.since(at) < SLOW_PACE / 2);
-        self.router_replies = if is_quick { self.router_replies + 1 } else { 1 };
-        if has_replied {
-            self.router_replied_at = Some(ping.sent);
-        } else {
-            self.router_replies = 0;
-        }
-        if self.router_replies >= UNLIMITED_REPLIES_MIN {
-            self.router_unlimited_at = Some(ping.sent);
-        }
+        self.router.record(ping.sent, has_replied);
         let packet = if has_replied { FirstPacket::Answered(None) } else { FirstPacket::Lost };
         self.record_packet(ROUTER, packet, ping.sent, ping.purpose == Purpose::ExtraOuter);
+    }
+
+    pub fn record_gateway_ping(&mut self, sent: Mono, has_replied: bool) {
+        self.gateway.record(sent, has_replied);
+        self.lan_log.add(ROUTER, sent, !has_replied, false);
+    }
+
+    /// Measures a probe that a device in the LAN has answered, in place of the gateway.
+    pub fn record_device_probe(&mut self, packet: FirstPacket, sent: Mono) {
+        if !self.gateway.is_present(sent) && sent.since(self.device_probed_at) >= PROBE_SPACING {
+            self.device_probed_at = sent;
+            self.gateway.unlimited_at = Some(sent);
+            self.lan_log.add(ROUTER, sent, !matches!(packet, FirstPacket::Answered(_)), false);
+        }
+    }
+
+    /// Measures a connection to a manager.
+    pub fn record_connection(&mut self, ping: &HopPing, packet: FirstPacket) {
+        if let Some(point) = self.point_of(ping.destination) {
+            self.record_packet(point, packet, ping.sent, self.is_in_doubt);
+        }
     }
 
     /// Measures one of the pings from [`LineMeter::take_pings`].
     pub fn record_echo(&mut self, ping: &HopPing, reply: HopReply) {
         let Some(point) = self.point_of(ping.destination) else { return };
+        let is_lossy = self.is_lossy();
         let Some(host) = &mut self.hosts[point] else { return };
         let is_extra = ping.purpose == Purpose::ExtraEcho;
         match reply {
             HopReply::Echo(round_trip) => {
                 host.answers_echo = true;
+                host.echoed_at = host.echoed_at.max(ping.sent);
                 host.missed_echoes = 0;
                 host.seen_at = host.seen_at.max(ping.sent);
                 let packet = FirstPacket::Answered(Some(micros(round_trip)));
                 self.record_packet(point, packet, ping.sent, is_extra);
             }
             HopReply::NotSent => {}
+            HopReply::Unusable => {
+                host.answers_echo = false;
+                host.missed_echoes = OUTAGE_RUN_MIN;
+            }
             _ => {
                 let is_loss = host.answers_echo && reply == HopReply::Lost;
-                host.missed_echoes = host.missed_echoes.saturating_add(1);
+                // A lossy line sometimes loses many pings in a row.
+                if !(is_loss && is_lossy && ping.sent.since(host.echoed_at) < MINUTE) {
+                    host.missed_echoes = host.missed_echoes.saturating_add(1);
+                }
                 host.answers_echo &= host.missed_echoes < OUTAGE_RUN_MIN;
                 if is_loss {
                     self.record_packet(point, FirstPacket::Lost, ping.sent, is_extra);
@@ -316,24 +467,42 @@ impl LineMeter {
         if sent < self.counts_from {
             return;
         }
+        let packet = match packet {
+            FirstPacket::Late(us) if self.is_retransmission(point, us) => FirstPacket::Lost,
+            FirstPacket::Late(us) => FirstPacket::Answered(Some(us)),
+            packet => packet,
+        };
         self.log.add(point, sent, packet == FirstPacket::Lost, is_extra);
         match (packet, &mut self.hosts[point]) {
             (FirstPacket::Lost, _) => self.lost_at = self.lost_at.max(Some(sent)),
-            (FirstPacket::Answered(Some(us)), Some(host))
-                if host.round_trips.len() < ROUND_TRIPS_MAX =>
-            {
-                host.round_trips.push(us);
+            (FirstPacket::Answered(Some(us)), Some(host)) => {
+                self.is_slow = us >= INITIAL_RTO_US;
+                host.latest_us = Some(us);
+                if host.round_trips.len() < ROUND_TRIPS_MAX {
+                    host.round_trips.push(us);
+                }
             }
             _ => {}
         }
     }
 
+    /// Returns whether a handshake that took `us` lost a packet. TCP retransmits after whole seconds,
+    /// whereas a queue delays a packet by any amount.
+    fn is_retransmission(&self, point: usize, us: u64) -> bool {
+        let usual_us = self.hosts[point].as_ref().and_then(|host| host.latest_us).unwrap_or(0);
+        let delay_us = (us + RETRANSMISSION_TOLERANCE_US).saturating_sub(usual_us);
+        !self.is_slow
+            && delay_us >= INITIAL_RTO_US
+            && delay_us % INITIAL_RTO_US <= 2 * RETRANSMISSION_TOLERANCE_US
+    }
+
     /// Discards the packets of an outage of the LAN or the line that has ended.
     pub fn discard_outage(&mut self, since: Mono, until: Mono) {
         self.log.remove_within(since..until);
+        self.lan_log.remove_within(since..until);
         self.counts_from = self.counts_from.max(until);
         for host in self.hosts.iter_mut().flatten() {
-            host.missed_echoes = 0;
+            host.missed_echoes = host.missed_echoes.min(1);
         }
     }
 
@@ -378,13 +547,8 @@ impl LineMeter {
         for point in points.into_iter().take(if is_fast { 2 } else { 1 }) {
             let Some(host) = &mut self.hosts[point] else { continue };
             host.pinged_at = Some(now);
-            pings.push(HopPing {
-                destination: host.ip,
-                ttl: ECHO_TTL,
-                timeout: ECHO_TIMEOUT,
-                sent: now,
-                purpose: std::mem::replace(&mut purpose, Purpose::ExtraEcho),
-            });
+            let purpose = std::mem::replace(&mut purpose, Purpose::ExtraEcho);
+            pings.push(HopPing::direct(host.ip, purpose, now));
         }
         pings
     }
@@ -429,6 +593,9 @@ impl LineMeter {
         self.assessed_at = now;
         self.is_worse = common.is_worse;
         self.recent_losses = common.within(2 * MINUTE, now).map(|count| count.lost);
+        let threshold = self.threshold.per_mille as f64 / 1000.0;
+        let mut windows = WINDOWS.iter().filter(|_| !self.is_degraded());
+        let place = windows.find_map(|window| self.locate_loss(&common, *window, threshold, now));
         let was_in_doubt = std::mem::take(&mut self.is_in_doubt);
         self.is_doubt_shared = false;
         if self.threshold.per_mille == 0 {
@@ -436,7 +603,6 @@ impl LineMeter {
             return;
         }
 
-        let threshold = self.threshold.per_mille as f64 / 1000.0;
         if let Some(degradation) = &mut self.degradation {
             let latest = Count::sum(&common.within(2 * MINUTE, now));
             if latest.lost >= CONFIRMING_LOST_MIN && latest.rate() >= threshold / 2.0 {
@@ -445,12 +611,14 @@ impl LineMeter {
             let recent = Count::sum(&common.within(RECOVERY, now));
             let is_low = recent.sent >= TELLING_SENT_MIN && recent.rate() < threshold / 2.0;
             if is_low && now.since(degradation.lossy_at) >= RECOVERY {
+                // The longest window would find the same loss again.
+                self.log.remove_within(Mono(0)..degradation.lossy_at);
                 self.degradation = None;
             }
-        } else if WINDOWS.iter().any(|window| self.is_proven(&common, *window, threshold, now)) {
+        } else if let Some(place) = place {
             let since = common.onset(threshold / 2.0).unwrap_or(now);
-            self.degradation = Some(Degradation { since, lossy_at: now });
-        } else if self.usable_points(now) >= 2 {
+            self.degradation = Some(Degradation { since, place, lossy_at: now });
+        } else if self.usable_points(now) >= 2 || self.has_only_managers() {
             for counts in [MINUTE, RECOVERY].map(|window| common.within(window, now)) {
                 if Count::sum(&counts).rate() >= threshold * DOUBT_SHARE {
                     self.is_in_doubt = true;
@@ -465,51 +633,83 @@ impl LineMeter {
         }
     }
 
-    /// Returns whether the packets within `window` prove a loss of at least `threshold`: together,
-    /// at two points or more, and at every point that is measured well enough to deny it.
-    fn is_proven(&self, common: &CommonLoss, window: Duration, threshold: f64, now: Mono) -> bool {
+    /// Returns where packets are lost, if those within `window` prove a loss of at least `threshold`:
+    /// together, and at every host that is measured well enough to deny it.
+    ///
+    /// It takes hosts in two networks, or one host and a router that shares its loss. Otherwise only a
+    /// manager's loss counts, if there is no other host.
+    fn locate_loss(
+        &self,
+        common: &CommonLoss,
+        window: Duration,
+        threshold: f64,
+        now: Mono,
+    ) -> Option<LossPlace> {
         let counts = common.within(window, now);
-        let pooled = Count::sum(&counts);
+        let hosts = Count::sum(&counts[ROUTER + 1..]);
+        // The routers get more packets than the hosts before the loss begins, so leave those out.
+        let lossy_for = now.since(common.onset(threshold / 2.0)?).min(window);
+        let at_hosts = Count::sum(&common.within(lossy_for, now)[ROUTER + 1..]);
+        let is_overdue = self.is_in_doubt && now.since(self.doubted_at) >= PLACING_MAX;
+        let is_shared_by = |router: &Router, log: &PacketLog| {
+            router.shares(log.count(ROUTER, lossy_for, now), at_hosts, is_overdue, now)
+        };
+        let is_at_router = if common.is_worse[ROUTER] {
+            Some(false)
+        } else {
+            is_shared_by(&self.router, &self.log)
+        };
+        let pooled = if is_at_router == Some(true) { Count::sum(&counts) } else { hosts };
         if pooled.rate() < threshold || pooled.evidence_above(threshold / 2.0) < POOLED_EVIDENCE_MIN
         {
-            return false;
+            return None;
         }
-        let is_unlimited = self.is_router_unlimited(window, now);
-        let confirms = |point: usize| {
-            let Count { sent, lost } = counts[point];
-            lost >= CONFIRMING_LOST_MIN
-                && sent >= CONFIRMING_SENT_MIN
-                && (point != ROUTER || is_unlimited)
-        };
+
         let recent = common.within(RECOVERY, now);
         // Without the router's word, the lossy hosts may just share a lossy hoster.
-        let telling_sent_min = if confirms(ROUTER) { TELLING_SENT_MIN } else { 1 };
-        let denies = |point: usize| {
-            if self.is_pinged(point, now) {
+        let telling_sent_min = if is_at_router == Some(true) { TELLING_SENT_MIN } else { 1 };
+        let mut networks = Vec::new();
+        for (point, host) in self.hosts() {
+            let Count { sent, lost } = counts[point];
+            let is_denied = if self.is_pinged(point, now) {
                 counts[point].evidence_above(threshold / 5.0) < POINT_EVIDENCE_MIN
             } else {
                 recent[point].sent >= telling_sent_min && recent[point].lost == 0
+            };
+            if is_denied {
+                return None;
             }
-        };
-        (0..POINTS).filter(|point| confirms(*point)).count() >= 2 && !(0..POINTS).any(denies)
+            let is_sparse = host.is_manager && host.ignores_pings();
+            let confirms = lost >= CONFIRMING_LOST_MIN
+                || (is_sparse
+                    && lost >= CONFIRMING_CONNECTIONS_MIN
+                    && counts[point].rate() >= threshold);
+            if confirms && sent >= CONFIRMING_SENT_MIN {
+                networks.push(network_of(host.ip));
+            }
+        }
+
+        let first = networks.first()?;
+        if is_shared_by(&self.gateway, &self.lan_log)? {
+            Some(LossPlace::Lan)
+        } else if networks.iter().any(|network| network != first) || is_at_router? {
+            Some(LossPlace::Line)
+        } else {
+            self.has_only_managers().then_some(LossPlace::ManagerPath)
+        }
+    }
+
+    fn has_only_managers(&self) -> bool {
+        self.hosts().all(|(_, host)| host.is_manager)
     }
 
     /// Returns whether a point gets extra pings while the loss is in doubt.
     fn is_pinged(&self, point: usize, now: Mono) -> bool {
         let answers = match &self.hosts[point] {
             Some(host) => host.missed_echoes < OUTAGE_RUN_MIN,
-            None => point == ROUTER && self.has_router(now),
+            None => point == ROUTER && self.router.is_present(now),
         };
         answers && !self.is_worse[point]
-    }
-
-    /// Returns whether the router has shown within `window` that it doesn't limit its replies.
-    fn is_router_unlimited(&self, window: Duration, now: Mono) -> bool {
-        self.router_unlimited_at.is_some_and(|at| now.since(at) < window)
-    }
-
-    fn has_router(&self, now: Mono) -> bool {
-        self.router_replied_at.is_some_and(|at| now.since(at) < MINUTE)
     }
 
     fn usable_points(&self, now: Mono) -> usize {
@@ -523,20 +723,26 @@ impl LineMeter {
         let common = self.log.common(now);
         let Count { sent, lost } = common.unreported(self.is_degraded());
         let recent = common.within(RECOVERY, now);
-        let mut points = recent.iter().filter(|count| count.sent > 0).count();
-        let is_router_suspect = self.is_in_doubt && recent[ROUTER].rate() > LIMITED_LOSS_MIN;
-        if is_router_suspect && !self.is_router_unlimited(RECOVERY, now) {
-            points -= 1;
-        }
+        let is_router_suspect = self.is_in_doubt
+            && recent[ROUTER].rate() > LIMITED_LOSS_MIN
+            && !self.router.is_unlimited(now);
+        let measured = self.hosts().filter(|(point, _)| recent[*point].sent > 0);
+        let mut networks = measured.map(|(_, host)| network_of(host.ip));
+        let is_confirmed = networks.next().is_some_and(|first| {
+            networks.any(|other| other != first) || (recent[ROUTER].sent > 0 && !is_router_suspect)
+        });
         let latencies = self.hosts().filter_map(|(_, host)| latency_of(&host.round_trips));
         let figures = LineQuality {
             ms: millis(now.since(began)),
             sent,
             lost,
-            unconfirmed: points < 2,
+            unconfirmed: !is_confirmed && !self.is_degraded(),
             latency: latencies.min_by_key(|latency| (latency.jitter_us.is_none(), latency.p50_us)),
             degraded: None,
             degraded_per_mille: self.degradation.and_then(|period| period.loss_per_mille(&common)),
+            place: self.place().unwrap_or_default(),
+            recovering: self.degradation.is_some_and(|period| now.since(period.lossy_at) >= MINUTE),
+            private: self.hosts().any(|(_, host)| host.is_private),
         };
         Some(Quality { figures, degraded: self.degradation.map(|degradation| degradation.since) })
     }

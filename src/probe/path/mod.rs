@@ -1,21 +1,21 @@
 //! Determines whether unanswered probes are the fault of their targets, the agent's LAN or its
 //! internet connection (called the *line* in the code).
 //!
-//! A failure is attributed to the agent's network (*excused*) only if there is evidence about the
-//! network path itself. [`PathMonitor`] collects responses from other hosts ([`peers`]) and from
-//! two routers, the gateway and the ISP's first router ([`reference`](mod@reference)).
-//! [`decision::decide`] turns that evidence into a verdict, and [`held`] delays the results of
-//! unanswered probes until there is one. The LAN and the internet connection are tracked
-//! separately. Each is considered to have recovered only when a host that is reached through it
-//! responds. A line that is [blocked](blockade) instead of cut is down too.
+//! The LAN is down if no [peer](peers) responds. Whether the line works is decided by its
+//! [far ends](far_ends), and two [routers](mod@reference) only show where it fails. [`decision`] has
+//! both rules, and [`held`] delays the results of unanswered probes until they give a verdict.
+//!
+//! The agent attributes a failure to its own network (*excuses* it) only if a router confirms that.
+//! Otherwise it records a [`doubt`], which the manager settles by comparing places.
 //!
 //! The same responses give the rest of the evidence about the [line](mod@line): its quality, its
 //! addresses, and where the path ends. Nothing else in the agent judges the line.
 //!
 //! This module does no I/O and takes the time as an argument.
 
-mod blockade;
 mod decision;
+mod doubt;
+mod far_ends;
 mod held;
 mod line;
 mod loss;
@@ -29,18 +29,19 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::base::units::{AddressFilter, AddressScope};
-use crate::model::line::LineAddresses;
-use crate::model::{Mono, PathEvidence};
-pub(crate) use blockade::is_web_port;
-use blockade::{Blockade, Circumstances, Responses};
-use decision::{Evidence, Reference, Tally, Verdict, decide};
+use crate::base::units::{AddressFilter, AddressScope, Family};
+use crate::model::line::{HostPosition, LineAddresses};
+use crate::model::{Doubt, Mono, PathEvidence};
+use decision::{LanEvidence, LanVerdict, Reference, decide_lan};
+use doubt::Outlook;
+pub(crate) use far_ends::is_web_port;
+use far_ends::{FarEnds, side_of};
 use held::{Held, HeldQueues};
 pub(crate) use line::LineState;
 use meter::LineMeter;
 pub(crate) use meter::{FirstPacket, Quality};
-use peers::{Address, Census, Peers, Period, Standing, TargetPeer};
-pub(crate) use peers::{Contact, Response};
+use peers::{Address, Census, Peers, Period, TargetPeer};
+pub(crate) use peers::{Contact, Dialled, Response};
 use provider::Provider;
 pub(crate) use reference::{HopPing, HopReply, Route};
 use reference::{Purpose, ReferencePoints};
@@ -48,8 +49,9 @@ use trace::Tracer;
 pub(crate) use trace::{Subject, TracedPath};
 
 /// When the network appears to have failed, other hosts are probed to confirm it. This is how long
-/// to wait for their responses before treating them as unresponsive.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
+/// to wait for their responses before treating them as unresponsive. It is longer than it takes to
+/// miss a manager's keepalive.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(16);
 /// Minimum time between evaluations of the network's state, each of which takes time proportional
 /// to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
@@ -83,6 +85,7 @@ pub(crate) struct Fault {
 pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
+    pub doubt: Option<Doubt<Mono>>,
     pub is_guessing: bool,
     /// Whether the agent is retracting an internet outage that it had only guessed at, because a
     /// manager has evidence that the connection works.
@@ -108,6 +111,8 @@ pub(crate) struct PathSummary {
     pub line: LineState,
     /// Whether this host's `ping` has turned out to be missing, or not to report routers.
     pub cannot_trace: bool,
+    /// The IP family that has failed while the other works.
+    pub dead_family: Option<Family>,
 }
 
 /// An action that the network monitor asks its caller to perform. Actions must be performed in
@@ -141,6 +146,12 @@ pub(crate) struct Observation {
     /// The address that was probed, if there was one.
     pub ip: Option<IpAddr>,
     pub port: u16,
+    /// Identifies the target's host name or address.
+    pub host: u64,
+    /// Whether a failed target has addresses in both IP families.
+    pub is_dual_stack: bool,
+    /// Whether the probe tried another address, or the same one again, before it got this result.
+    pub has_fallen_back: bool,
     pub response: Response,
     /// Whether the response is a failure that a firewall or portal may have caused.
     pub is_rejected: bool,
@@ -163,7 +174,8 @@ struct Interruption {
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// The send time of the latest request that got a response through this part of the network.
+    /// The send time of the latest request that got a response through this part of the network. For
+    /// the line, a message on an old connection counts too.
     answered: Option<Mono>,
     fault: Option<Fault>,
     /// A suspected network fault: the one that would be confirmed if none of the pending probes and
@@ -179,13 +191,6 @@ struct Part {
     wants_witnesses: bool,
 }
 
-/// Counts of unresponsive hosts and of hosts from which a response may still arrive. `all` covers
-/// every host, and `public` only those with public addresses.
-struct Censuses {
-    all: Census,
-    public: Census,
-}
-
 /// Monitors the agent's LAN and internet connection, to tell their failures from those of targets.
 /// `T` is a probe result.
 #[derive(Debug)]
@@ -194,24 +199,31 @@ pub(crate) struct PathMonitor<T> {
     reach: AddressFilter,
     is_own_address: fn(IpAddr) -> bool,
     peers: Peers,
-    references: ReferencePoints,
+    far_ends: FarEnds,
+    /// The routers for IPv4 and for IPv6.
+    routers: [ReferencePoints; 2],
+    /// The index of the routers that are pinged regularly.
+    main_side: usize,
     lan: Part,
     line: Part,
-    responses: Responses,
-    /// Whether the line's fault is a [blockade], which not every response ends.
-    is_blocked: bool,
-    /// When the latest blockade ended.
+    /// What is known about the whole line, about IPv4 and about IPv6, indexed by [`Family`].
+    outlooks: [Outlook; 3],
+    /// When the latest fault ended that excused refusals too.
     unblocked_at: Mono,
-    /// Whether failures are being held back because the line may be blocked.
-    may_be_blocked: bool,
-    /// When the agent started, if the line was blocked before and may still be.
-    restarted_blocked_at: Option<Mono>,
+    /// What the agent knew before it started, and when it started, for the first minute.
+    before_restart: Option<(LineState, Mono)>,
+    /// When this agent last connected to a manager, and when a test connection was requested.
+    dialled_at: Option<Mono>,
+    wants_connection: bool,
+    /// When to ping an address that its target has fallen back from.
+    abandoned_at: Option<Mono>,
 
     meter: LineMeter,
     tracer: Tracer,
     provider: Provider,
     public_address: Option<IpAddr>,
-    own_addresses: Vec<IpAddr>,
+    lan_address: Option<IpAddr>,
+    position: HostPosition,
     /// Whether any target or contact is on another host.
     uses_network: bool,
     /// When to record the addresses even if they have not changed.
@@ -259,23 +271,28 @@ impl<T> PathMonitor<T> {
         is_own_address: fn(IpAddr) -> bool,
         saved: Option<Route>,
     ) -> PathMonitor<T> {
+        let main_side = saved.map_or(0, |route| route.is_ipv6.into());
         PathMonitor {
             reach,
             is_own_address,
             peers: Peers::default(),
-            references: ReferencePoints::new(saved),
+            far_ends: FarEnds::default(),
+            routers: [0, 1].map(|side| ReferencePoints::new(saved.filter(|_| side == main_side))),
+            main_side,
             lan: Part::default(),
             line: Part::default(),
-            responses: Responses::default(),
-            is_blocked: false,
+            outlooks: Default::default(),
             unblocked_at: Mono(0),
-            may_be_blocked: false,
-            restarted_blocked_at: None,
+            before_restart: None,
+            dialled_at: None,
+            wants_connection: false,
+            abandoned_at: None,
             meter: LineMeter::default(),
             tracer: Tracer::default(),
             provider: Provider::default(),
             public_address: None,
-            own_addresses: Vec::new(),
+            lan_address: None,
+            position: HostPosition::default(),
             uses_network: false,
             addresses_due: Mono(0),
             held: HeldQueues::new(),
@@ -302,12 +319,18 @@ impl<T> PathMonitor<T> {
     /// Returns the hop count of the ISP's router and whether the gateway replies to pings, so that
     /// they can be saved across restarts.
     pub fn route(&self) -> Option<Route> {
-        self.references.route
+        self.references().route
+    }
+
+    fn references(&self) -> &ReferencePoints {
+        &self.routers[self.main_side]
     }
 
     /// Returns whether a fault of the agent's own network explains why no manager is connected.
     pub fn is_cut_off_from_managers(&self) -> bool {
-        self.is_cut_off(self.peers.manager_scope.unwrap_or(AddressScope::Public))
+        let scope = self.peers.manager_scope.unwrap_or(AddressScope::Public);
+        let doubt = self.outlook(Family::Any).doubt.filter(|_| scope == AddressScope::Public);
+        self.is_cut_off(scope) || doubt.is_some_and(|doubt| doubt.evidence.is_some())
     }
 
     /// Returns whether the LAN or the line will count as down unless a response arrives soon.
@@ -329,6 +352,7 @@ impl<T> PathMonitor<T> {
             self.peers.targets.resize_with(index + 1, || None);
         }
         self.peers.targets[index] = is_evidence.then(TargetPeer::default);
+        self.far_ends.remove_target(index);
         self.tracer.cancel(Subject::Target(index));
         // Evaluate the network again as soon as possible.
         self.evaluate_at = Some(Mono(0));
@@ -337,7 +361,9 @@ impl<T> PathMonitor<T> {
 
     /// Sets how often the routers are pinged, based on the shortest probe interval of any target.
     pub fn set_shortest_interval(&mut self, interval: Duration) {
-        self.references.set_shortest_interval(interval);
+        for routers in &mut self.routers {
+            routers.set_shortest_interval(interval);
+        }
     }
 
     /// Submits a probe result, which is later returned to the caller in an [`Action::Record`]. A
@@ -345,13 +371,13 @@ impl<T> PathMonitor<T> {
     pub fn record_result(&mut self, observation: Observation, result: T, now: Mono) {
         let Observation { target, response, started, .. } = observation;
         let address = self.update_peer(observation);
+        self.update_far_end(&observation, address, now);
         if let Some(address) = address.filter(|address| address.scope != AddressScope::Own) {
             self.uses_network = true;
-            self.update_standing(&observation, address, now);
             if response == Response::Answered {
                 self.end_trace(Subject::Target(target));
-                self.references.record_target_answer(address.ip, started);
-                self.record_answer(address.scope, started, now);
+                self.routers[side_of(address.ip)].record_target_answer(address.ip, started);
+                self.record_answer(address, started, now);
                 self.search_if_due(address, now);
             }
             self.measure_probe(&observation, address, now);
@@ -363,55 +389,16 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Updates the evidence about a [blockade] from the result of a probe of `address`.
-    fn update_standing(&mut self, observation: &Observation, address: Address, now: Mono) {
-        let Observation { target, port, response, is_rejected, started, .. } = *observation;
-        let is_measured = address.scope == AddressScope::Public && self.is_outside_lan(address);
-        let Some(peer) = self.peers.target(target) else { return };
-        let standing =
-            Standing { ip: address.ip, port, probed_at: started, stopped_at: None, failures: 0 };
-        if response != Response::Answered || is_rejected {
-            if is_measured && self.restarted_blocked_at.is_some() {
-                peer.standing.get_or_insert_with(|| Box::new(standing));
-            }
-            if let Some(standing) = &mut peer.standing {
-                standing.probed_at = started;
-                standing.stopped_at.get_or_insert(started);
-                standing.failures = standing.failures.saturating_add(1);
-            }
-            return;
-        }
-
-        if !is_measured {
-            return;
-        }
-        let known = peer.standing.get_or_insert_with(|| Box::new(standing));
-        let has_returned = std::mem::replace(&mut **known, standing).failures > 0;
-        if !is_web_port(port) {
-            self.record_proof(started, now);
-        } else if has_returned && self.is_blocked {
-            self.end_fault(AddressScope::Public, started, now);
-        }
-    }
-
-    /// Records a response from a public address that can't have come from a portal or firewall.
-    fn record_proof(&mut self, sent: Mono, now: Mono) {
-        self.responses.proof = self.responses.proof.max(Some(sent));
-        self.restarted_blocked_at = None;
-        if self.is_blocked {
-            self.end_fault(AddressScope::Public, sent, now);
-        }
-    }
-
     /// Updates a target's state from a probe result. Returns the probed address, or `None` if the
     /// result can't be used as evidence of whether the agent's network works.
     fn update_peer(&mut self, observation: Observation) -> Option<Address> {
         let Observation { target, ip, response, started, .. } = observation;
         let peer = self.peers.target(target)?;
         let previous = peer.latest.replace(response);
+        let known = peer.address;
         let ip = ip.map(|ip| ip.to_canonical()).filter(|_| response != Response::Inconclusive);
         let is_unchanged = previous == Some(response)
-            && ip.is_none_or(|ip| peer.address.is_some_and(|address| address.ip == ip));
+            && ip.is_none_or(|ip| known.is_some_and(|address| address.ip == ip));
         if !is_unchanged {
             // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
@@ -421,21 +408,20 @@ impl<T> PathMonitor<T> {
             return None;
         };
 
-        // Classify the address again (as local, private or public) unless the probe was answered. A
-        // failure may mean that the address is no longer assigned to this host, which would change
-        // its class.
-        let address = match peer.address {
+        // Classify the address again unless the probe was answered. A failure may mean that the
+        // address is no longer assigned to this host, which would change its class.
+        let address = match known {
             Some(address) if is_unchanged && response == Response::Answered => address,
-            _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
+            _ => self.classify(ip),
         };
+        let peer = self.peers.target(target)?;
         peer.address = Some(address);
         if response == Response::Answered {
             peer.counted = 0;
             return Some(address);
         }
 
-        let part = if address.scope == AddressScope::Public { &self.line } else { &self.lan };
-        let is_outdated = peer.counted == 0 && Some(peer.silent_since) <= part.answered;
+        let is_outdated = peer.counted == 0 && Some(peer.silent_since) <= self.lan.answered;
         if previous != Some(Response::Unanswered) || is_outdated {
             peer.silent_since = started;
         }
@@ -445,42 +431,56 @@ impl<T> PathMonitor<T> {
 
     /// Records an exchange with the manager or remote agent at `ip`.
     pub fn record_contact(&mut self, ip: IpAddr, contact: Contact, now: Mono) {
-        let ip = ip.to_canonical();
+        self.record_exchange(ip.to_canonical(), contact, now, now);
+        self.advance(now);
+    }
+
+    /// Like [`PathMonitor::record_contact`], for an exchange that began at `sent`.
+    fn record_exchange(&mut self, ip: IpAddr, contact: Contact, sent: Mono, now: Mono) {
         let known_scope = self.peers.contact_scope(ip);
-        let scope = known_scope.unwrap_or_else(|| AddressScope::classify(ip, self.is_own_address));
-        let address = Address { ip, scope };
+        let address = known_scope.map_or_else(|| self.classify(ip), |scope| Address { ip, scope });
         self.peers.record_contact(address, contact, now);
-        if scope == AddressScope::Own {
+        if address.scope == AddressScope::Own {
             return;
         }
         self.uses_network = true;
         let is_message = matches!(contact, Contact::ManagerMessage | Contact::AgentMessage);
-        if is_message && scope == AddressScope::Public {
-            self.record_proof(now, now);
-        }
-        if contact == Contact::ManagerMessage {
-            self.offer_host(address, now);
-        }
-        let is_new_manager = known_scope.is_none() && contact != Contact::AgentMessage;
-        if is_new_manager || contact == Contact::ManagerUnanswered {
+        if !is_message || (known_scope.is_none() && contact == Contact::ManagerMessage) {
             // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
-        if contact != Contact::ManagerUnanswered {
-            self.record_answer(scope, now, now);
+        if let Contact::ManagerDialled(..) = contact {
+            self.dialled_at = self.dialled_at.max(Some(sent));
         }
-        if matches!(contact, Contact::ManagerMessage | Contact::ManagerReached) {
+        let is_new_contact =
+            self.is_outside_lan(address) && self.update_contact(address, contact, sent, now);
+        if matches!(contact, Contact::ManagerDialled(_, Dialled::Unanswered)) {
+            return;
+        }
+
+        if is_new_contact {
+            self.record_answer(address, sent, now);
+        } else {
+            self.record_answer(Address { ip, scope: AddressScope::Private }, sent, now);
+        }
+        if address.scope == AddressScope::Public {
+            self.line.answered = self.line.answered.max(Some(sent));
+        }
+        if contact == Contact::ManagerMessage {
+            self.offer_manager(address, now);
+        }
+        if contact != Contact::AgentMessage {
             self.search_if_due(address, now);
         }
-        self.advance(now);
     }
 
     /// Retracts an internet outage that was only inferred from unresponsive hosts, and disables
     /// this inference for a while. A manager requests this when other agents can't reach those
-    /// hosts either, which suggests that the hosts themselves are down.
+    /// hosts either, unless it settles doubts itself.
     pub fn overrule_guess(&mut self, now: Mono) {
         self.overruled_until = now.after(OVERRULED_FOR);
         if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
+            self.outlooks[Family::Any as usize].doubt = None;
             self.summary.findings.line = None;
             self.tracer.cancel(Subject::Line);
             let findings = Findings { is_overruled: true, ..self.summary.findings };
@@ -492,29 +492,32 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Returns the pings that are due. The outcome of each must be passed to
+    /// Returns the pings and test connections that are due. The outcome of each must be passed to
     /// [`PathMonitor::record_ping`].
     pub fn take_pings(&mut self, now: Mono) -> Vec<HopPing> {
         if self.next_ping_at().is_none_or(|due| due > now) {
             return Vec::new();
         }
-        self.choose_destination();
-        let mut pings = self.references.take_due(&self.reach, now);
+        self.choose_destinations();
+        let mut pings = Vec::new();
+        for routers in &mut self.routers {
+            pings.extend(routers.take_due(&self.reach, now));
+        }
         pings.extend(self.tracer.take_ping(now));
+        pings.extend(self.take_tests(now));
         if self.round_at().is_some_and(|due| due <= now) {
             pings.extend(self.meter.take_pings(now));
-            if self.meter.wants_router_pings() {
-                pings.extend(self.references.extra_ping(now));
-            }
+            let extra = self.references().extra_pings(now).into_iter();
+            pings.extend(extra.filter(|ping| self.meter.wants_router_ping(ping.purpose)));
         }
         pings
     }
 
     fn next_ping_at(&self) -> Option<Mono> {
-        [self.references.next_at(), self.tracer.next_at(), self.round_at()]
-            .into_iter()
-            .flatten()
-            .min()
+        let [v4, v6] = self.routers.each_ref().map(ReferencePoints::next_at);
+        let connection = self.next_connection().map(|(at, _)| at);
+        let times = [v4, v6, self.tracer.next_at(), self.round_at(), connection, self.abandoned_at];
+        times.into_iter().flatten().min()
     }
 
     /// Returns when the next pings that measure the line are due. None are sent while it is down.
@@ -525,15 +528,12 @@ impl<T> PathMonitor<T> {
     /// Records the outcome of a ping from [`PathMonitor::take_pings`].
     pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         match ping.purpose {
-            Purpose::Echo | Purpose::ExtraEcho => {
-                if let HopReply::Echo(_) = reply {
-                    self.responses.echo = self.responses.echo.max(Some(ping.sent));
-                }
-                self.meter.record_echo(ping, reply);
+            Purpose::Echo | Purpose::ExtraEcho | Purpose::Abandoned => {
+                self.record_echo(ping, reply, now);
             }
+            Purpose::Connection(port) => self.record_connection(ping, port, reply, now),
             Purpose::Trace => self.continue_trace(reply, now),
-            Purpose::Gateway | Purpose::GatewayTrial => self.record_router_ping(ping, reply, now),
-            Purpose::Outer | Purpose::ExtraOuter | Purpose::Search => {
+            _ => {
                 self.record_router_ping(ping, reply, now);
                 self.measure_router(ping, reply, now);
             }
@@ -544,30 +544,29 @@ impl<T> PathMonitor<T> {
     /// Records the outcome of a router ping. A reply may end a network fault, and repeated misses
     /// cause other hosts to be probed early to test the network.
     fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let has_replied = self.references.record_outcome(ping, reply, now);
-        if has_replied {
-            self.record_answer(AddressScope::Private, ping.sent, now);
+        let side = side_of(ping.destination);
+        let has_replied = self.routers[side].record_outcome(ping, reply, now);
+        if self.routers[side].is_in_use() && self.references().route.is_none() {
+            self.main_side = side;
         }
+        if has_replied {
+            let router = Address { ip: ping.destination, scope: AddressScope::Private };
+            self.record_answer(router, ping.sent, now);
+        }
+        let routers = &self.routers[side];
         match ping.purpose {
             Purpose::Outer | Purpose::ExtraOuter if has_replied => {
-                // A reply from the ISP's router ends an outage only if the outage was detected by
-                // pinging that router. If the outage was instead inferred from unresponsive hosts,
-                // the fault lies beyond the router, so the reply proves nothing.
-                let fault = self.line.fault.or(self.line.suspected);
-                if fault.is_some_and(|fault| is_measured(fault.evidence)) {
-                    self.end_fault(AddressScope::Public, ping.sent, now);
-                }
-                self.summary.is_known = true;
+                self.record_router_reply(ping, now)
             }
-            Purpose::Outer if self.references.outer.misses == MISSES_BEFORE_WITNESSES => {
+            Purpose::Outer if routers.outer.misses == MISSES_BEFORE_WITNESSES => {
                 self.line.wants_witnesses = true;
             }
-            Purpose::Gateway if self.references.gateway.misses == MISSES_BEFORE_WITNESSES => {
+            Purpose::Gateway if routers.gateway.misses == MISSES_BEFORE_WITNESSES => {
                 self.lan.wants_witnesses = true;
             }
             _ => {}
         }
-        if !has_replied || self.line.suspected.is_some() {
+        if !has_replied || self.has_open_question() {
             // Evaluate the network again as soon as possible.
             self.evaluate_at = Some(Mono(0));
         }
@@ -579,7 +578,7 @@ impl<T> PathMonitor<T> {
         let evaluation = self.evaluate_at.map(|at| at.max(self.evaluate_not_before));
         let query = self.wants_query.then_some(self.query_at);
         let addresses = self.uses_network.then_some(self.addresses_due);
-        let records = [self.repeat_at, self.meter.period_end(), addresses];
+        let records = [self.repeat_at, self.meter.period_end(), addresses, self.far_ends.next_at()];
         [evaluation, query, self.next_ping_at()].into_iter().chain(records).flatten().min()
     }
 
@@ -590,12 +589,16 @@ impl<T> PathMonitor<T> {
     /// - Recording the line's quality and addresses.
     /// - Incrementing `summary.queries`, which tells the agent to test its connections to managers.
     pub fn advance(&mut self, now: Mono) {
+        if self.far_ends.expire_messages(now) {
+            self.evaluate_at = Some(now);
+        }
         if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
             self.evaluate(now);
             self.evaluate_not_before = now.after(EVALUATION_SPACING);
-            self.evaluate_at = (self.held_count > 0).then(|| now.after(POLL_INTERVAL));
+            let is_open = self.held_count > 0 || self.outlooks.iter().any(Outlook::is_open);
+            self.evaluate_at = is_open.then(|| now.after(POLL_INTERVAL));
         }
-        if self.summary.findings.down_since().is_none() {
+        if self.summary.findings.down_since().is_none() && self.summary.findings.doubt.is_none() {
             self.repeat_at = None;
         } else if now >= *self.repeat_at.get_or_insert(now.after(REPEAT_INTERVAL)) {
             self.repeat_at = Some(now.after(REPEAT_INTERVAL));
@@ -609,23 +612,23 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Records a response from an address in `scope`, to a request that was sent at `sent`.
-    fn record_answer(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
-        if scope == AddressScope::Own {
-            return;
-        }
+    /// Records a response from `address`, to new contact that began at `sent`.
+    fn record_answer(&mut self, address: Address, sent: Mono, now: Mono) {
         self.lan.answered = self.lan.answered.max(Some(sent));
-        self.end_fault(AddressScope::Private, sent, now);
-        if scope == AddressScope::Public {
+        self.end_fault(AddressScope::Private, Family::Any, sent, now);
+        if address.scope == AddressScope::Public {
             self.line.answered = self.line.answered.max(Some(sent));
-            self.references.record_public_answer(sent, now);
-            if !self.is_blocked {
-                self.end_fault(AddressScope::Public, sent, now);
-            }
+            self.far_ends.record_response(address.ip, sent);
+            self.routers[side_of(address.ip)].record_public_answer(sent, now);
+            self.end_cut(address.ip, sent, now);
             self.summary.is_known = true;
+            self.summary.line.families = match self.summary.line.families {
+                Some(known) if !known.includes(address.ip) => Some(Family::Any),
+                known => known.or(Some(family_of(address.ip))),
+            };
         } else {
             // The LAN worked at `sent`, so ignore the gateway pings that were missed until then.
-            self.references.gateway.count_from(Mono(sent.0 + 1));
+            self.routers[self.main_side].gateway.count_from(Mono(sent.0 + 1));
         }
         if self.held_count > 0 {
             // Evaluate the network again as soon as possible.
@@ -633,14 +636,18 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Ends any confirmed or suspected network fault in `scope`, after an address in that scope has
-    /// responded to a request sent at `sent`. A fault that began after `sent` is kept, because the
+    /// Ends any confirmed or suspected network fault in `scope`, after an address in that scope and
+    /// `family` has responded to a request sent at `sent`. A fault that began after `sent` is kept, because the
     /// response doesn't show that the fault is over.
-    fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
+    fn end_fault(&mut self, scope: AddressScope, family: Family, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
         if let Some(fault) = part.suspected.take_if(|fault| fault.since <= sent) {
             part.interruption = Some(Interruption { fault, until: now, is_lan });
+            // Only the far ends of `family` are known to be reachable again.
+            if !is_lan {
+                self.far_ends.forgive(family, fault.since, now);
+            }
         }
         let Some(fault) = part.fault.take_if(|fault| fault.since <= sent) else {
             return;
@@ -649,14 +656,16 @@ impl<T> PathMonitor<T> {
         self.meter.discard_outage(fault.since, now);
         if !is_lan {
             self.end_trace(Subject::Line);
-            if std::mem::take(&mut self.is_blocked) {
-                self.unblocked_at = now;
-            }
         } else {
             // The LAN has recovered. Discard the earlier missed pings to the ISP's router: the LAN
             // fault explains them, so they reveal nothing about the internet connection.
-            self.references.outer.count_from(now);
+            for routers in &mut self.routers {
+                routers.outer.count_from(now);
+            }
             self.line.suspected = None;
+        }
+        if self.line.fault.is_none() && self.outlook(Family::Any).doubt.is_none() {
+            self.far_ends.forgive(Family::Any, fault.since, now);
         }
         // The network is back, so ask the agent to contact its managers now instead of waiting for
         // its reconnection backoff to expire.
@@ -665,8 +674,9 @@ impl<T> PathMonitor<T> {
     }
 
     fn search_if_due(&mut self, address: Address, now: Mono) {
-        if self.references.wants_search(address.ip, now) && self.may_ping(address) {
-            self.references.start_search(address.ip, now);
+        let side = side_of(address.ip);
+        if self.routers[side].wants_search(address.ip, now) && self.may_ping(address) {
+            self.routers[side].start_search(address.ip, now);
         }
     }
 
@@ -674,67 +684,72 @@ impl<T> PathMonitor<T> {
         address.scope == AddressScope::Public && self.reach.denial_reason(address.ip).is_none()
     }
 
-    /// Picks a new destination for the TTL-limited pings that test the routers, if the current one
-    /// is no longer the address of a target or manager.
-    fn choose_destination(&mut self) {
+    /// Picks new destinations for the TTL-limited pings that test the routers, if the current ones
+    /// are no longer the addresses of targets or managers.
+    fn choose_destinations(&mut self) {
         self.peers.expire_contacts(self.line.answered.unwrap_or_default());
         let peers = &self.peers;
-        self.references.retain_search(|ip| peers.addresses().any(|address| address.ip == ip));
-        self.meter.retain_hosts(|ip| peers.addresses().any(|address| address.ip == ip));
-        let Some(route) = self.references.route else {
-            return;
-        };
-        let current = self.references.destination;
-        if peers.addresses().any(|address| Some(address.ip) == current) {
-            return;
+        self.far_ends.retain_managers(|ip| peers.contact_scope(ip).is_some());
+        let is_peer = |ip| peers.addresses().any(|address| address.ip == ip);
+        self.meter.retain_hosts(is_peer);
+        for (side, family) in [Family::V4, Family::V6].into_iter().enumerate() {
+            self.routers[side].retain_search(is_peer);
+            let routers = &self.routers[side];
+            if routers.route.is_none() || routers.destination.is_some_and(is_peer) {
+                continue;
+            }
+            let mut addresses = peers.addresses().filter(|address| self.may_ping(*address));
+            let replacement = addresses.find(|address| family.includes(address.ip));
+            let replacement = replacement.map(|address| address.ip);
+            // The routers of a family that all targets have fallen back from are still of interest.
+            if replacement.is_some() || self.far_ends.abandoned(family).is_none() {
+                self.routers[side].set_destination(replacement);
+            }
         }
-        let mut addresses = peers.addresses().filter(|address| self.may_ping(*address));
-        let replacement = addresses.find(|address| address.ip.is_ipv6() == route.is_ipv6);
-        self.references.set_destination(replacement.map(|address| address.ip));
+        let other_side = 1 - self.main_side;
+        if !self.references().is_in_use() && self.routers[other_side].is_in_use() {
+            self.main_side = other_side;
+        }
+        for side in 0..self.routers.len() {
+            let is_standby = side != self.main_side && !self.needs_router(side);
+            self.routers[side].set_standby(is_standby);
+        }
     }
 
     /// Determines whether the LAN and the internet connection are down. Queues the resulting
     /// actions: recording the held-back results whose cause is now known, probing other hosts to
     /// test the network, and reporting any change of state.
     fn evaluate(&mut self, now: Mono) {
-        self.choose_destination();
+        self.choose_destinations();
         for scope in [AddressScope::Private, AddressScope::Public] {
             // End the network outage if there are no routers to ping and no unresponsive hosts are
             // left. This happens when all affected targets have been removed. The outage would
             // otherwise last forever, because no response could arrive to end it.
             if self.part(scope).fault.is_some()
-                && !self.is_blocked
-                && !self.references.is_in_use()
+                && !self.is_blocked()
+                && !self.references().is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
             {
-                self.end_fault(scope, now, now);
+                self.end_fault(scope, Family::Any, now, now);
             }
         }
 
-        let censuses = Censuses {
-            all: self.census(AddressScope::Private, now),
-            public: self.census(AddressScope::Public, now),
-        };
-        self.judge_part(AddressScope::Private, &censuses, now);
-        self.judge_part(AddressScope::Public, &censuses, now);
-        self.judge_blockade(now);
-        self.release_held(&censuses, now);
-        self.ask_witnesses(AddressScope::Private, now);
-        self.ask_witnesses(AddressScope::Public, now);
-        if !self.is_cut_off(AddressScope::Public) && self.is_router_reply_late(&censuses.public) {
-            let failure = censuses.public.last_failure;
-            if std::mem::replace(&mut self.rechecked_failure, failure) != failure {
-                self.actions.extend(failure.map(|(_, target)| Action::Recheck(target)));
-            }
-        }
+        let Part { answered, recovered, .. } = self.lan;
+        let census = self.peers.census(Period { answered, recovered, now });
+        self.judge_lan(&census, now);
+        self.judge_line(&census, now);
 
         let mut is_guessing = self.summary.findings.is_guessing;
-        if self.references.is_in_use() {
+        if self.references().is_in_use() {
             is_guessing = false;
-        } else if self.peers.are_all_probed() && !self.references.is_learning() {
+        } else if self.peers.are_all_probed() && !self.references().is_learning() {
             is_guessing = self.peers.can_infer_outage();
         }
+        // A manager must learn of a doubt before it sees the failures that it may explain.
         self.report_findings(is_guessing);
+        self.release_held(&census, now);
+        self.ask_witnesses(AddressScope::Private, now);
+        self.ask_witnesses(AddressScope::Public, now);
         if self.held_count == 0 && self.lan.answered.is_some() && self.peers.are_all_probed() {
             self.summary.is_known = true;
         }
@@ -742,10 +757,6 @@ impl<T> PathMonitor<T> {
 
     fn part(&self, scope: AddressScope) -> &Part {
         if scope == AddressScope::Public { &self.line } else { &self.lan }
-    }
-
-    fn part_mut(&mut self, scope: AddressScope) -> &mut Part {
-        if scope == AddressScope::Public { &mut self.line } else { &mut self.lan }
     }
 
     /// Returns the end of the latest fault that made addresses in `scope` unreachable.
@@ -757,167 +768,67 @@ impl<T> PathMonitor<T> {
         self.lan.fault.is_some() || self.part(scope).fault.is_some()
     }
 
-    fn census(&self, scope: AddressScope, now: Mono) -> Census {
-        let answered = self.part(scope).answered;
-        self.peers.census(scope, Period { answered, recovered: self.recovered(scope), now })
+    /// Returns how long to wait for hosts that may still respond.
+    fn patience(&self) -> Duration {
+        if self.is_full() { Duration::ZERO } else { CONFIRMATION_TIMEOUT }
     }
 
-    /// Collects the evidence about the network's health that has arrived since an unanswered
-    /// request was sent at `started`. `scope` says whether the request went to this host, a private
-    /// network or the internet.
-    fn evidence(
-        &self,
-        scope: AddressScope,
-        started: Mono,
-        censuses: &Censuses,
-        now: Mono,
-    ) -> Evidence {
-        let is_public = scope == AddressScope::Public;
-        let has_public_answer = self.line.answered >= Some(started);
-        // Ignore responses from before the network appeared to fail, because they don't help to
-        // locate the failure.
-        let mut since = started;
-        if is_public && self.references.outer_state(started) == Reference::Silent {
-            since = since.max(self.references.outer.first_miss);
-        } else if is_public {
-            since = since.max(censuses.public.widespread_at.unwrap_or(since));
-        }
-
-        let mut evidence = Evidence {
-            is_public,
-            has_public_answer,
-            has_lan_answer: self.lan.answered >= Some(since),
-            gateway: self.references.gateway_state(since),
-            outer: self.references.outer_state(since),
-            addresses: censuses.all.addresses,
-            public_addresses: censuses.public.addresses,
-            public_networks: censuses.public.networks,
+    /// Collects the evidence about the LAN that has arrived since an unanswered request was sent at
+    /// `since`.
+    fn lan_evidence(&self, since: Mono, census: &Census, now: Mono) -> LanEvidence {
+        let mut evidence = LanEvidence {
+            // A router is attached to each of its networks by itself, so nothing is in between.
+            has_answer: self.lan.answered >= Some(since) || self.position.is_router,
+            gateway: self.references().gateway_state(since),
+            addresses: census.addresses,
         };
-        if evidence.outer == Reference::Answers && self.is_router_reply_late(&censuses.public) {
-            evidence.outer = Reference::Awaited;
+        if now.since(since) >= self.patience() {
+            evidence.addresses.awaited = 0;
         }
-        if now < self.overruled_until && evidence.outer == Reference::Missing {
-            evidence.public_addresses = Tally::default();
+        if self.is_full() && evidence.gateway == Reference::Awaited {
+            evidence.gateway = Reference::Missing;
         }
-        if now.since(since) >= CONFIRMATION_TIMEOUT {
-            without_awaited_hosts(evidence)
-        } else {
-            evidence
-        }
+        evidence
     }
 
-    /// Returns whether the ISP's router has replied only after hosts in several networks failed. It
-    /// may then just mark the end of a short cut, which it takes another probe to rule out.
-    fn is_router_reply_late(&self, public: &Census) -> bool {
-        let (Some(first), Some((last, _))) = (public.widespread_at, public.last_failure) else {
-            return false;
-        };
-        let router = &self.references.outer;
-        router.replied >= Some(first) && !router.has_replied_during(first, last)
-    }
-
-    /// Checks for a fault in the internet connection if `scope` is public, and in the LAN
-    /// otherwise. If the evidence doesn't confirm a fault, records whether a fault is suspected.
-    fn judge_part(&mut self, scope: AddressScope, censuses: &Censuses, now: Mono) {
-        let census = if scope == AddressScope::Public { &censuses.public } else { &censuses.all };
-        self.part_mut(scope).suspected = None;
-        let Some(started) = census.first_failure.filter(|_| !self.is_cut_off(scope)) else {
+    /// Checks for a fault of the LAN. If the evidence doesn't confirm one, records whether one is
+    /// suspected.
+    fn judge_lan(&mut self, census: &Census, now: Mono) {
+        self.lan.suspected = None;
+        let Some(started) = census.first_failure.filter(|_| self.lan.fault.is_none()) else {
             return;
         };
-        let evidence = self.evidence(scope, started, censuses, now);
-        if let Some(fault) = self.fault_of(scope, decide(&evidence), censuses) {
-            self.part_mut(scope).fault = Some(fault);
-            return;
-        }
-
-        let mut worst_case = without_awaited_hosts(evidence);
-        // When checking for an internet outage, assume that the LAN works. Otherwise `decide` would
-        // blame the LAN first, and an internet outage that outlasts the LAN outage would be missed.
-        worst_case.has_lan_answer |= scope == AddressScope::Public;
-        worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
-        worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
-        let mut suspected = self.fault_of(scope, decide(&worst_case), censuses);
-        if evidence.outer != Reference::Answers {
-            suspected = suspected.map(|fault| self.without_router_reply(fault));
-        }
-        self.part_mut(scope).suspected = suspected;
-    }
-
-    /// Corrects a suspected fault that would claim a reply from the ISP's router, although there was
-    /// none. It continues the cut that the routers have just shown, or else is only a guess.
-    fn without_router_reply(&self, fault: Fault) -> Fault {
-        if fault.evidence != PathEvidence::Networks {
-            return fault;
-        }
-        match self.line.interruption {
-            Some(cut) if cut.until >= fault.since && is_measured(cut.fault.evidence) => {
-                Fault { since: fault.since.min(cut.fault.since), ..cut.fault }
-            }
-            _ => Fault { evidence: PathEvidence::Guess, ..fault },
+        let mut evidence = self.lan_evidence(started, census, now);
+        self.lan.fault = self.lan_fault(&evidence, census);
+        if self.lan.fault.is_none() {
+            evidence.addresses.awaited = 0;
+            evidence.gateway = assume_worst(evidence.gateway, self.references().gateway.misses);
+            self.lan.suspected = self.lan_fault(&evidence, census);
         }
     }
 
-    /// Checks whether the line is blocked, and asks for the evidence that is missing.
-    fn judge_blockade(&mut self, now: Mono) {
-        if self.is_blocked && self.peers.standings().all(|(_, standing)| standing.failures == 0) {
-            // The targets that had stopped working have been removed.
-            self.end_fault(AddressScope::Public, now, now);
-        }
-        self.may_be_blocked = false;
-        if self.is_cut_off(AddressScope::Public) {
-            return;
-        }
-        let cut = self.line.interruption.filter(|cut| cut.fault.evidence != PathEvidence::Networks);
-        let circumstances = Circumstances {
-            responses: Responses { any: self.line.answered, ..self.responses },
-            recovered: self.recovered(AddressScope::Public),
-            brief_cut: cut.map(|cut| cut.fault.since..cut.until),
-            failures_min: if self.meter.is_lossy() { LOSSY_MISSES_MIN } else { 1 },
-            restarted_at: self.restarted_blocked_at,
+    fn lan_fault(&self, evidence: &LanEvidence, census: &Census) -> Option<Fault> {
+        let LanVerdict::Down(evidence) = decide_lan(evidence) else { return None };
+        let since = match evidence {
+            PathEvidence::Gateway => self.cut_at(AddressScope::Private, &self.references().gateway),
+            _ => census.first_silent?,
         };
-        match blockade::assess(&self.peers, &circumstances, now) {
-            Blockade::Absent => {}
-            Blockade::Possible { witnesses } => {
-                self.may_be_blocked = true;
-                self.wants_query = true;
-                self.meter.request_round();
-                self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
-            }
-            Blockade::Certain { since } => {
-                self.line.fault = Some(Fault { since, evidence: PathEvidence::Networks });
-                self.line.suspected = None;
-                self.is_blocked = true;
-                self.restarted_blocked_at = None;
-            }
-        }
+        Some(Fault { since: since.max(self.lan.recovered), evidence })
     }
 
-    /// Returns the LAN or internet fault that `verdict` implies for addresses in `scope`, if any.
-    fn fault_of(
-        &self,
-        scope: AddressScope,
-        verdict: Verdict,
-        censuses: &Censuses,
-    ) -> Option<Fault> {
-        let (evidence, router, census) = match (verdict, scope == AddressScope::Public) {
-            (Verdict::Lan(evidence), false) => (evidence, &self.references.gateway, &censuses.all),
-            (Verdict::Line(evidence), true) => (evidence, &self.references.outer, &censuses.public),
-            _ => return None,
-        };
-        let since = if is_measured(evidence) {
-            let last_proof = router.replied.max(self.part(scope).answered);
-            let first_held = self.first_held_after(scope, last_proof);
-            first_held.map_or(router.first_miss, |started| started.min(router.first_miss))
-        } else {
-            census.first_silent?
-        };
-        Some(Fault { since: since.max(self.recovered(scope)), evidence })
+    /// Returns when the path to addresses in `scope` was cut, given the `router` that shows the cut.
+    fn cut_at(&self, scope: AddressScope, router: &reference::Point) -> Mono {
+        let last_proof = router.replied.max(self.part(scope).answered);
+        let first_held = self.first_held_after(scope, last_proof);
+        first_held.map_or(router.first_miss, |started| started.min(router.first_miss))
     }
 
     /// Requests extra probes of a few targets ("witnesses") to test whether this agent can still
     /// reach addresses in `scope`. A response from any witness shows that it can.
     fn ask_witnesses(&mut self, scope: AddressScope, now: Mono) {
-        if !std::mem::take(&mut self.part_mut(scope).wants_witnesses) || self.is_cut_off(scope) {
+        let is_public = scope == AddressScope::Public;
+        let part = if is_public { &mut self.line } else { &mut self.lan };
+        if !std::mem::take(&mut part.wants_witnesses) || self.is_cut_off(scope) {
             return;
         }
         let start = self.last_failed + 1;
@@ -928,44 +839,41 @@ impl<T> PathMonitor<T> {
         // ISP's router if `scope` is public, or else the default gateway. Extra pings could then
         // exceed that router's rate limit, and three missed pings in a row would look like an
         // outage.
-        let references = &mut self.references;
-        let router =
-            if scope == AddressScope::Public { &references.outer } else { &references.gateway };
-        if router.misses == 0 {
-            references.bring_forward(now);
+        let routers = &mut self.routers[self.main_side];
+        let misses = if is_public { routers.outer.misses } else { routers.gateway.misses };
+        if misses == 0 {
+            routers.bring_forward(now);
         }
+        // Without targets, only new contact with a manager can confirm what the router shows.
+        self.wants_connection |= is_public && misses >= MISSES_BEFORE_WITNESSES;
     }
 
     fn report_findings(&mut self, is_guessing: bool) {
         let findings = Findings {
             lan: self.lan.fault,
             line: self.line.fault,
+            doubt: self.doubt_to_report(),
             is_guessing,
             is_overruled: false,
         };
-        if findings.line.is_some() && self.summary.findings.line.is_none() {
+        let previous = self.summary.findings;
+        // The failure of a single far end is traced as that of its target.
+        let is_wide = |doubt: Doubt<Mono>| doubt.family == Family::Any && doubt.networks > 1;
+        let is_traced =
+            |findings: Findings| findings.line.is_some() || findings.doubt.is_some_and(is_wide);
+        if is_traced(findings) && !is_traced(previous) {
             self.trace_line();
         }
-        if findings != self.summary.findings {
+        self.summary.dead_family = self.dead_family();
+        if findings != previous {
             self.summary.findings = findings;
             self.actions.push_back(Action::Report(findings));
         }
     }
 }
 
-/// Returns whether an outage was detected by pinging a router, rather than inferred from
-/// unresponsive hosts.
-fn is_measured(evidence: PathEvidence) -> bool {
-    matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider)
-}
-
-/// Returns `evidence` as if no responses were still pending, so that the network's state can be
-/// decided without waiting for more hosts to respond.
-fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
-    evidence.addresses.awaited = 0;
-    evidence.public_addresses.awaited = 0;
-    evidence.public_networks.awaited = 0;
-    evidence
+fn family_of(ip: IpAddr) -> Family {
+    if ip.is_ipv6() { Family::V6 } else { Family::V4 }
 }
 
 /// Predicts a router's state without waiting for further pings: `Silent` if it missed the latest

@@ -1,4 +1,4 @@
-//! Tracks which of an agent's peers are responding.
+//! Tracks which of an agent's peers are responding, which shows whether its LAN works.
 //!
 //! A *peer* is either the address of a target or a *contact*. A contact is a manager or, for a
 //! manager's built-in agent, a remote agent. Contacts are not probed, but send a message at least
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::decision::{Tally, WIDESPREAD_MIN};
 use crate::base::units::AddressScope;
-use crate::model::Mono;
+use crate::model::{Mono, network_of};
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
 pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -24,7 +24,7 @@ const CONTACTS_MAX: usize = 32;
 /// test whether the agent's network works.
 pub(super) const WITNESSES_MAX: usize = 3;
 
-/// What a probe reveals about the network.
+/// What a probe or a connection reveals about the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Response {
     /// The host responded, even if only with a refusal.
@@ -34,20 +34,29 @@ pub(crate) enum Response {
     Inconclusive,
 }
 
-/// A message from a manager or a remote agent, or the outcome of an attempt to connect to a
-/// manager.
+/// An exchange with a manager or a remote agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Contact {
+    /// A session with a manager has begun, on a new connection.
+    ManagerSession,
     ManagerMessage,
-    /// A manager's host accepted or refused a connection.
-    ManagerReached,
-    ManagerUnanswered,
+    /// This agent has tried to connect to a manager at this port.
+    ManagerDialled(u16, Dialled),
     AgentMessage,
+}
+
+/// The outcome of an attempt to connect to a manager.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dialled {
+    Accepted,
+    Refused,
+    Unanswered,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Address {
     pub ip: IpAddr,
+    /// The scope is private for any address on this side of the line.
     pub scope: AddressScope,
 }
 
@@ -63,22 +72,6 @@ pub(super) struct TargetPeer {
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
     /// the agent's own network.
     pub counted: u32,
-    /// `None` unless the target has worked at a public address. It is boxed, because most
-    /// targets of a large fleet are private.
-    pub standing: Option<Box<Standing>>,
-}
-
-/// Whether a public target that has worked still does.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Standing {
-    /// The address at which the target last worked. A portal's name server may give out its own.
-    pub ip: IpAddr,
-    pub port: u16,
-    /// When the latest probe started.
-    pub probed_at: Mono,
-    /// When the first of the consecutive probes started that were unanswered or rejected.
-    pub stopped_at: Option<Mono>,
-    pub failures: u32,
 }
 
 #[derive(Debug)]
@@ -89,41 +82,28 @@ struct ContactPeer {
     /// postpones this time, so it may be in the future.
     silent_since: Mono,
     active_at: Mono,
-    /// When its last message arrived.
-    heard_at: Option<Mono>,
 }
 
 /// The time period over which a [`Census`] counts responding and unresponsive hosts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
-    /// The send time of the most recent request that any of the counted hosts answered.
+    /// The send time of the most recent request that any host answered.
     pub answered: Option<Mono>,
-    /// When the LAN or the internet connection last recovered. Failures before this time are
-    /// outdated.
+    /// When the LAN last recovered. Failures before this time are outdated.
     pub recovered: Mono,
     pub now: Mono,
 }
 
-/// The number of hosts that have stopped responding, and the number from which a response may still
-/// arrive.
-///
-/// When the LAN is being assessed, both private and public addresses are counted, because both are
-/// reached through the LAN. For the internet connection, only public addresses are counted.
+/// The hosts that have stopped responding, and those from which a response may still arrive.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
-    pub networks: Tally,
     /// The earliest time at which any of the failing hosts stopped responding, but no earlier than
-    /// the last response from any host or the end of the last network outage. Unlike
-    /// `first_silent`, this includes hosts that were already unresponsive before that last
-    /// response.
+    /// the last response from any host or the end of the last outage. Unlike `first_silent`, this
+    /// includes hosts that were already unresponsive before that last response.
     pub first_failure: Option<Mono>,
     /// When the first of the unresponsive hosts stopped responding.
     pub first_silent: Option<Mono>,
-    /// When the number of unresponsive networks reached three, which suggests an internet outage.
-    pub widespread_at: Option<Mono>,
-    /// When the latest unanswered probe started, and the index of its target.
-    pub last_failure: Option<(Mono, usize)>,
 }
 
 /// All hosts that an agent communicates with: its targets, its managers and, for the manager's
@@ -149,26 +129,20 @@ impl Peers {
         Some(contact.address.scope)
     }
 
-    /// Records a message from, or a connection attempt to, a manager or remote agent. Also updates
-    /// the time at which that peer starts to count as unresponsive. If `contacts` is full, the
-    /// least recently active peer is dropped.
+    /// Records an exchange with a manager or remote agent, and updates the time at which that peer
+    /// starts to count as unresponsive. If `contacts` is full, the least recently active peer is
+    /// dropped.
     pub fn record_contact(&mut self, address: Address, contact: Contact, now: Mono) {
         let position = self.contacts.iter().position(|peer| peer.address.ip == address.ip);
         let previous = position.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
-            Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // Allow `CONTACT_LIFETIME`, rather than the shorter `CONTACT_TIMEOUT`, before this
-            // manager counts as unresponsive. It has answered a connection attempt, but regular
-            // messages don't necessarily follow. If a later attempt goes unanswered, the manager
-            // counts as unresponsive at once.
-            Contact::ManagerReached => now.after(CONTACT_LIFETIME),
-            Contact::ManagerUnanswered => {
+            Contact::ManagerDialled(_, Dialled::Unanswered) => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
             }
-        };
-        let heard_at = match contact {
-            Contact::ManagerMessage | Contact::AgentMessage => Some(now),
-            _ => previous.as_ref().and_then(|previous| previous.heard_at),
+            // Regular messages don't necessarily follow a connection attempt. If a later attempt
+            // goes unanswered, the manager counts as unresponsive at once.
+            Contact::ManagerDialled(..) => now.after(CONTACT_LIFETIME),
+            _ => now.after(CONTACT_TIMEOUT),
         };
         let was_manager = previous.is_some_and(|previous| previous.is_manager);
         let is_manager = was_manager || contact != Contact::AgentMessage;
@@ -180,13 +154,7 @@ impl Peers {
             let oldest = indices.min_by_key(|index| self.contacts[*index].active_at);
             self.contacts.swap_remove(oldest.unwrap_or(0));
         }
-        self.contacts.push(ContactPeer {
-            address,
-            is_manager,
-            silent_since,
-            active_at: now,
-            heard_at,
-        });
+        self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
     }
 
     /// Forgets the managers and remote agents that have been out of contact for at least
@@ -203,20 +171,6 @@ impl Peers {
         let targets = self.targets.iter().flatten().filter_map(|target| target.address);
         let managers = self.contacts.iter().filter(|contact| contact.is_manager);
         targets.chain(managers.map(|contact| contact.address))
-    }
-
-    /// Returns the index and standing of each target that has worked at a public address.
-    pub fn standings(&self) -> impl Iterator<Item = (usize, Standing)> {
-        let targets = self.targets.iter().enumerate();
-        targets.filter_map(|(index, target)| Some((index, *target.as_ref()?.standing.as_deref()?)))
-    }
-
-    /// Returns the public addresses of managers and remote agents, with the time of the last message
-    /// from each, if there was one.
-    pub fn public_contacts(&self) -> impl Iterator<Item = (IpAddr, Option<Mono>)> {
-        let contacts = self.contacts.iter();
-        let public = contacts.filter(|contact| contact.address.scope == AddressScope::Public);
-        public.map(|contact| (contact.address.ip, contact.heard_at))
     }
 
     pub fn are_all_probed(&self) -> bool {
@@ -249,33 +203,29 @@ impl Peers {
         has_target || contacts.any(|contact| contact.silent_since <= now)
     }
 
-    /// Counts the hosts that have stopped responding or may still respond, among those whose
-    /// address scope is `scope` or a wider one. From narrowest to widest, the scopes are: this
-    /// host, private addresses, public addresses.
-    pub fn census(&self, scope: AddressScope, period: Period) -> Census {
+    /// Counts the other hosts that have stopped responding or may still respond.
+    pub fn census(&self, period: Period) -> Census {
         let mut count = Count::default();
-        let mut has_silent_target = false;
-        for (index, target) in self.targets.iter().enumerate() {
-            let Some(target) = target else { continue };
+        let mut has_private_target = false;
+        for target in self.targets.iter().flatten() {
             let (Some(latest), Some(address)) = (target.latest, target.address) else {
                 count.unprobed += usize::from(target.latest.is_none());
                 continue;
             };
-            if address.scope < scope || latest == Response::Inconclusive {
+            if address.scope == AddressScope::Own || latest == Response::Inconclusive {
                 continue;
             }
             if latest == Response::Answered || target.failed_at < period.recovered {
                 count.awaited.push(address.ip);
             } else if Some(target.failed_at) > period.answered {
                 let is_new = count.add_failure(address.ip, target.silent_since, period);
-                has_silent_target |= is_new && address.scope == scope;
-                count.last_failure = count.last_failure.max(Some((target.failed_at, index)));
+                has_private_target |= is_new && address.scope == AddressScope::Private;
             }
         }
 
-        for contact in self.contacts.iter().filter(|contact| contact.address.scope >= scope) {
+        for contact in self.contacts.iter().filter(|peer| peer.address.scope != AddressScope::Own) {
             let is_new = Some(contact.silent_since) > period.answered;
-            // After a network outage has ended, give managers and remote agents time to reconnect.
+            // After an outage has ended, give managers and remote agents time to reconnect.
             let may_reconnect = is_new
                 && period.recovered > Mono(0)
                 && period.now < period.recovered.after(CONTACT_TIMEOUT);
@@ -287,22 +237,17 @@ impl Peers {
         }
 
         let mut census = count.finish();
-        if !has_silent_target {
-            // Clear the counts of unresponsive hosts, so that no network outage is inferred, unless
-            // a target in exactly this address scope is unresponsive. Other unresponsive hosts are
-            // not enough evidence: a manager or agent may have been stopped on purpose, and a
-            // target in a more distant scope, such as the internet, can be unreachable while the
-            // LAN still works.
-            census.addresses.silent = 0;
-            census.networks.silent = 0;
+        if !has_private_target {
+            // A manager or agent may have been stopped on purpose, and a public target can be
+            // unreachable while the LAN still works.
+            census.addresses.lost = 0;
         }
         census
     }
 
-    /// Chooses the targets to probe in order to test whether the agent's own network works. Returns
-    /// their indices.
+    /// Chooses the targets to probe in order to test whether the agent can reach addresses in
+    /// `scope`, or in a wider one. Returns their indexes.
     ///
-    /// A target qualifies if its address scope is `scope` or wider (public is wider than private).
     /// The search starts at index `start`. It avoids, if possible, networks in which a target has
     /// failed to respond since `recovered`, the time at which the last network outage ended.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
@@ -344,97 +289,58 @@ impl Peers {
     }
 }
 
-/// The running totals from which a [`Census`] of responding and unresponsive hosts is computed.
+/// The running totals from which a [`Census`] is computed.
 #[derive(Default)]
 struct Count {
-    /// The hosts that have stopped responding since the last response from any host, each with the
-    /// time at which it stopped.
-    silent: Vec<(Mono, IpAddr)>,
+    census: Census,
+    /// The hosts that have stopped responding since the last response from any host.
+    silent: Vec<IpAddr>,
     awaited: Vec<IpAddr>,
     /// The number of targets that have not been probed yet, and whose addresses are therefore
     /// unknown.
     unprobed: usize,
-    first_failure: Option<Mono>,
-    last_failure: Option<(Mono, usize)>,
 }
 
 impl Count {
     /// Adds a host that has been unresponsive since `silent_since`. Returns `true` if no other host
     /// has responded since that time.
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
+        let Census { first_failure, first_silent, .. } = &mut self.census;
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
         let from = silent_since.max(after_answer).max(period.recovered);
-        self.first_failure = Some(self.first_failure.map_or(from, |first| first.min(from)));
+        *first_failure = Some(first_failure.map_or(from, |first| first.min(from)));
         let is_new = silent_since >= after_answer;
         if is_new {
-            self.silent.push((from, ip));
+            *first_silent = Some(first_silent.map_or(from, |first| first.min(from)));
+            self.silent.push(ip);
         }
         is_new
     }
 
-    /// Counts the distinct addresses and networks of the unresponsive hosts, and of the hosts that
-    /// may still respond. At most `WIDESPREAD_MIN` distinct addresses and networks are tracked.
-    /// Each target that has not been probed yet counts as one more host that may still respond.
-    fn finish(mut self) -> Census {
-        self.silent.sort_unstable();
+    /// Counts the distinct addresses, up to [`WIDESPREAD_MIN`]. Each target that has not been probed
+    /// yet counts as one more host that may still respond.
+    fn finish(self) -> Census {
         let mut addresses = Distinct::default();
-        let mut networks = Distinct::default();
-        let mut widespread_at = None;
-        for (since, ip) in &self.silent {
-            addresses.insert(*ip);
-            networks.insert(network_of(*ip));
-            if networks.0.len() >= WIDESPREAD_MIN {
-                widespread_at.get_or_insert(*since);
-            }
-        }
-        let silent_addresses = addresses.0.len();
-        let silent_networks = networks.0.len();
-
-        let mut is_any_awaited = false;
-        for ip in &self.awaited {
-            // Don't wait for a host that is already unresponsive on another port, because it is
-            // unlikely to respond on this one.
-            is_any_awaited = is_any_awaited || self.silent.iter().all(|(_, silent)| silent != ip);
-            addresses.insert(*ip);
-            networks.insert(network_of(*ip));
-        }
-        let awaited_min = usize::from(is_any_awaited);
-        let mut awaited_networks = networks.0.len() - silent_networks;
-        if silent_networks >= WIDESPREAD_MIN {
-            awaited_networks = awaited_min;
-        }
-        let awaited_addresses = (addresses.0.len() - silent_addresses).max(awaited_min);
-        Census {
-            addresses: Tally {
-                silent: silent_addresses,
-                awaited: awaited_addresses + self.unprobed,
-            },
-            networks: Tally { silent: silent_networks, awaited: awaited_networks + self.unprobed },
-            first_failure: self.first_failure,
-            first_silent: self.silent.first().map(|(since, _)| *since),
-            widespread_at,
-            last_failure: self.last_failure,
-        }
+        self.silent.iter().for_each(|ip| addresses.insert(*ip));
+        let lost = addresses.0.len();
+        self.awaited.iter().for_each(|ip| addresses.insert(*ip));
+        // Don't wait for a host that is already unresponsive on another port, because it is unlikely
+        // to respond on this one.
+        let is_any_awaited = self.awaited.iter().any(|ip| !self.silent.contains(ip));
+        let awaited = (addresses.0.len() - lost).max(is_any_awaited.into()) + self.unprobed;
+        Census { addresses: Tally { lost, awaited }, ..self.census }
     }
 }
 
 /// A set of addresses that stops growing at [`WIDESPREAD_MIN`] entries, because that many are
 /// enough to indicate a network outage.
 #[derive(Default)]
-pub(super) struct Distinct(pub Vec<IpAddr>);
+struct Distinct(Vec<IpAddr>);
 
 impl Distinct {
-    pub fn insert(&mut self, ip: IpAddr) {
+    fn insert(&mut self, ip: IpAddr) {
         if self.0.len() < WIDESPREAD_MIN && !self.0.contains(&ip) {
             self.0.push(ip);
         }
-    }
-}
-
-/// Returns the /16 network of an IPv4 address, or the /32 network of an IPv6 address.
-pub(super) fn network_of(ip: IpAddr) -> IpAddr {
-    match ip {
-        IpAddr::V4(v4) => IpAddr::V4((u32::from(v4) >> 16 << 16).into()),
-        IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 96 << 96).into()),
     }
 }

@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use super::peers::network_of;
+use crate::model::network_of;
 
 /// The number of consecutive replies from other routers that make a change.
 const REPLIES_MIN: usize = 3;

@@ -7,7 +7,8 @@
 //! address, so a reply from any router at that distance is accepted.
 //!
 //! A gateway that has lost its default route may drop those pings without a reply. It is therefore
-//! pinged at its own address instead, once it has answered there.
+//! pinged at its own address instead, once it has answered there. An agent that runs on the site's
+//! router has no gateway, and its search begins at TTL 1.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -22,8 +23,13 @@ use crate::model::Mono;
 /// The shortest time between two pings to one router, because routers rate-limit their replies.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(10);
-/// Maximum time to wait for a reply to a ping. The wait is shorter if the next ping is due sooner.
+/// The time between pings in the second IP family, while nothing suggests that it has failed.
+const STANDBY_PERIOD: Duration = Duration::from_secs(1800);
+/// Maximum time to wait for a router's reply on a fast line. The wait is shorter if the next ping is
+/// due sooner.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
+/// The time to wait for a reply that may be late rather than lost.
+pub(super) const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
 /// If a router misses this many consecutive pings while still forwarding traffic, it is no longer
@@ -35,7 +41,7 @@ const LOSSY_CONTRADICTIONS_MAX: u32 = 12;
 /// The number of a router's replies that are remembered: a minute's worth at the highest rate.
 const REPLIES_MAX: usize = 60;
 /// The usual initial TTL, with which a ping reaches any host.
-pub(super) const ECHO_TTL: u8 = 64;
+const ECHO_TTL: u8 = 64;
 /// How often to test whether the gateway answers pings at its own address, until it does.
 const GATEWAY_TRIAL_INTERVAL: Duration = Duration::from_secs(600);
 /// The greatest TTL to try when searching for the ISP's first router.
@@ -60,6 +66,8 @@ object_fields!(Route: outer_ttl <= TTL_MAX, has_gateway, is_ipv6);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Gateway,
+    /// Like `Gateway`, sent only to find out where packets are lost.
+    ExtraGateway,
     /// Tests whether the gateway answers at its own address. A miss is no evidence of an outage.
     GatewayTrial,
     Outer,
@@ -70,10 +78,14 @@ pub(super) enum Purpose {
     ExtraEcho,
     /// Like `Outer`, sent for the same reason. A miss is no evidence of an outage.
     ExtraOuter,
+    /// A ping of an address that its target has fallen back from.
+    Abandoned,
+    /// A connection to a manager at this port, which is closed at once.
+    Connection(u16),
     Trace,
 }
 
-/// A TTL-limited ping that is due.
+/// A ping or test connection that is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HopPing {
     pub destination: IpAddr,
@@ -84,6 +96,19 @@ pub(crate) struct HopPing {
 }
 
 impl HopPing {
+    /// Returns a ping that reaches `destination`, or a connection to it.
+    pub(super) fn direct(destination: IpAddr, purpose: Purpose, sent: Mono) -> HopPing {
+        HopPing { destination, ttl: ECHO_TTL, timeout: PATIENT_TIMEOUT, sent, purpose }
+    }
+
+    /// Returns the port to connect to, if this is a test connection instead of a ping.
+    pub fn port(&self) -> Option<u16> {
+        match self.purpose {
+            Purpose::Connection(port) => Some(port),
+            _ => None,
+        }
+    }
+
     pub fn starts_trace(&self) -> bool {
         self.purpose == Purpose::Trace && self.ttl == 1
     }
@@ -97,6 +122,8 @@ pub(crate) enum HopReply {
     Unreachable(IpAddr),
     /// The destination itself replied, with this round-trip time.
     Echo(Duration),
+    /// The destination refused a connection.
+    Refused,
     Lost,
     /// The host lacked the resources to send the ping.
     NotSent,
@@ -121,13 +148,12 @@ pub(super) struct Point {
     /// The send time of the latest packet that is known to have passed through this router.
     passed: Option<Mono>,
     contradictions: u32,
-    is_in_flight: bool,
 }
 
 impl Point {
     fn record_reply(&mut self, router: IpAddr, sent: Mono) {
         self.router = Some(router);
-        self.replied = Some(sent);
+        self.replied = self.replied.max(Some(sent));
         if self.replies.len() == REPLIES_MAX {
             self.replies.pop_front();
         }
@@ -137,12 +163,12 @@ impl Point {
     }
 
     fn record_miss(&mut self, sent: Mono) {
-        if self.passed >= Some(sent) {
+        if self.replied > Some(sent) {
+            // A later ping has overtaken this one.
+        } else if self.passed >= Some(sent) {
             self.contradictions = self.contradictions.saturating_add(1);
         } else if sent >= self.counts_from {
-            if self.misses == 0 {
-                self.first_miss = sent;
-            }
+            self.first_miss = if self.misses == 0 { sent } else { self.first_miss.min(sent) };
             self.misses = self.misses.saturating_add(1);
         }
     }
@@ -171,6 +197,11 @@ impl Point {
         self.replies.iter().any(|sent| (first..=last).contains(sent))
     }
 
+    /// Returns whether the latest misses may have been late replies.
+    fn may_be_slow(&self) -> bool {
+        (1..MISSES_MIN).contains(&self.misses) || self.contradictions > 0
+    }
+
     fn state(&self, since: Mono, misses_min: u32) -> Reference {
         if self.misses >= misses_min {
             Reference::Silent
@@ -193,8 +224,8 @@ struct Search {
     due: Option<Mono>,
 }
 
-/// The two routers that are pinged to test the network (the gateway and the ISP's router), and the
-/// schedule of those pings.
+/// The two routers of one IP family that are pinged to test the network (the gateway and the ISP's
+/// router), and the schedule of those pings.
 #[derive(Debug)]
 pub(super) struct ReferencePoints {
     pub route: Option<Route>,
@@ -209,6 +240,12 @@ pub(super) struct ReferencePoints {
     period: Duration,
     /// Whether missed pings are to be expected although the line is up.
     pub expects_misses: bool,
+    /// Whether replies are known to take longer than a second.
+    pub is_slow: bool,
+    /// Whether this host is the site's router.
+    is_router: bool,
+    /// Whether the other family's routers watch the line, so that these are rarely pinged.
+    is_standby: bool,
     last_round: Mono,
     next_round: Mono,
     /// The earliest time at which another round of pings may be sent ahead of schedule.
@@ -228,7 +265,7 @@ impl ReferencePoints {
     /// case.
     pub fn new(saved: Option<Route>) -> ReferencePoints {
         ReferencePoints {
-            route: saved.filter(|route| route.outer_ttl > 1),
+            route: saved.filter(|route| route.outer_ttl > 0),
             destination: None,
             gateway: Point::default(),
             outer: Point::default(),
@@ -236,6 +273,9 @@ impl ReferencePoints {
             gateway_trial_at: Mono(0),
             period: PERIOD_MAX,
             expects_misses: false,
+            is_slow: false,
+            is_router: false,
+            is_standby: false,
             last_round: Mono(0),
             next_round: Mono(0),
             early_round_at: Mono(0),
@@ -253,18 +293,44 @@ impl ReferencePoints {
         self.next_round = self.next_round.min(self.last_round.after(self.period));
     }
 
-    /// Returns an extra ping of the ISP's router, unless a regular one is too close.
-    pub fn extra_ping(&self, now: Mono) -> Option<HopPing> {
-        if now < self.earliest_ping() || self.next_round.since(now) < PERIOD_MIN {
-            return None;
+    pub fn set_standby(&mut self, is_standby: bool) {
+        self.is_standby = is_standby;
+    }
+
+    /// Sets whether this host is the site's router. A change moves the ISP's router.
+    pub fn set_router(&mut self, is_router: bool) {
+        if std::mem::replace(&mut self.is_router, is_router) != is_router {
+            self.request_search();
         }
-        Some(HopPing {
-            destination: self.destination?,
-            ttl: self.route?.outer_ttl as u8,
-            timeout: TIMEOUT_MAX,
-            sent: now,
-            purpose: Purpose::ExtraOuter,
-        })
+    }
+
+    /// Returns whether the reply to `ping` from `router` comes from the ISP's network.
+    pub fn is_provider(&self, ping: &HopPing, router: IpAddr) -> bool {
+        (ping.ttl > 1 || self.is_router) && is_provider_address(router)
+    }
+
+    fn has_gateway(&self) -> bool {
+        self.is_in_use() && !self.is_router && self.route.is_some_and(|route| route.has_gateway)
+    }
+
+    /// Returns extra pings of both routers, unless the regular ones are too close.
+    pub fn extra_pings(&self, now: Mono) -> Vec<HopPing> {
+        let (Some(route), Some(destination)) = (self.route, self.destination) else {
+            return Vec::new();
+        };
+        if now < self.earliest_ping() || self.next_round.since(now) < PERIOD_MIN {
+            return Vec::new();
+        }
+        let outer = HopPing::direct(destination, Purpose::ExtraOuter, now);
+        let mut pings = vec![HopPing { ttl: route.outer_ttl as u8, ..outer }];
+        if self.has_gateway() {
+            let gateway = HopPing { timeout: TIMEOUT_MAX, purpose: Purpose::ExtraGateway, ..outer };
+            pings.push(match self.gateway_echoes_at {
+                Some(destination) => HopPing { destination, ..gateway },
+                None => HopPing { ttl: 1, ..gateway },
+            });
+        }
+        pings
     }
 
     /// Returns whether no router is known because the last search has failed.
@@ -292,8 +358,7 @@ impl ReferencePoints {
     }
 
     pub fn gateway_state(&self, since: Mono) -> Reference {
-        let is_usable = self.is_in_use() && self.route.is_some_and(|route| route.has_gateway);
-        if is_usable { self.gateway.state(since, MISSES_MIN) } else { Reference::Missing }
+        if self.has_gateway() { self.gateway.state(since, MISSES_MIN) } else { Reference::Missing }
     }
 
     pub fn outer_state(&self, since: Mono) -> Reference {
@@ -377,8 +442,9 @@ impl ReferencePoints {
     }
 
     fn round_at(&self) -> Option<Mono> {
-        let is_busy = self.gateway.is_in_flight || self.outer.is_in_flight;
-        (self.is_in_use() && !is_busy).then_some(self.next_round)
+        let is_resting = self.is_standby && self.outer.misses == 0;
+        let at = if is_resting { self.last_round.after(STANDBY_PERIOD) } else { self.next_round };
+        self.is_in_use().then_some(at)
     }
 
     /// Returns the router pings that are due to be sent. The caller must send each one and report
@@ -387,10 +453,11 @@ impl ReferencePoints {
         let mut pings = Vec::new();
         if let Some(search) = &mut self.search {
             if search.due.take_if(|due| *due <= now).is_some() {
+                let timeout = if search.is_retry { TIMEOUT_MAX } else { PERIOD_MIN };
                 pings.push(HopPing {
                     destination: search.destination,
                     ttl: search.ttl as u8,
-                    timeout: if search.is_retry { TIMEOUT_MAX } else { PERIOD_MIN },
+                    timeout: if self.is_slow { PATIENT_TIMEOUT } else { timeout },
                     sent: now,
                     purpose: Purpose::Search,
                 });
@@ -403,13 +470,16 @@ impl ReferencePoints {
         if self.round_at().is_some_and(|due| due <= now) {
             self.last_round = now;
             self.next_round = now.after(self.period);
-            self.gateway.is_in_flight = true;
-            self.outer.is_in_flight = true;
             let timeout = self.period.min(TIMEOUT_MAX);
             let ping =
                 HopPing { destination, ttl: 1, timeout, sent: now, purpose: Purpose::Gateway };
-            pings.extend(self.gateway_pings(ping, reach));
-            pings.push(HopPing { ttl: route.outer_ttl as u8, purpose: Purpose::Outer, ..ping });
+            if !self.is_router {
+                pings.extend(self.gateway_pings(ping, reach));
+            }
+            let is_patient = self.is_slow || self.outer.may_be_slow();
+            let timeout = if is_patient { PATIENT_TIMEOUT } else { timeout };
+            let ttl = route.outer_ttl as u8;
+            pings.push(HopPing { ttl, timeout, purpose: Purpose::Outer, ..ping });
         }
         pings
     }
@@ -450,14 +520,13 @@ impl ReferencePoints {
                 self.outer.record_reply(router, ping.sent);
                 true
             }
-            Purpose::Echo | Purpose::ExtraEcho | Purpose::Trace => false,
+            _ => false,
         }
     }
 
     /// Records the outcome of a ping to the gateway, and returns whether the gateway replied. A
     /// gateway that keeps ignoring pings while it forwards traffic is no longer used as evidence.
     fn record_gateway(&mut self, ping: &HopPing, reply: HopReply) -> bool {
-        self.gateway.is_in_flight = false;
         let Some(route) = &mut self.route else {
             return false;
         };
@@ -503,7 +572,6 @@ impl ReferencePoints {
     /// traffic, if the ping reached its final destination instead of expiring at the router, or if
     /// this host has no working `ping` program.
     fn record_outer(&mut self, ping: &HopPing, reply: HopReply) -> bool {
-        self.outer.is_in_flight = false;
         let router = match reply {
             HopReply::TimeExceeded(router) => router,
             // Count "unreachable" from the ISP's router as a reply: the ISP has no route to this
@@ -522,7 +590,7 @@ impl ReferencePoints {
                 self.forget_route();
                 return false;
             }
-            HopReply::NotSent => return false,
+            HopReply::NotSent | HopReply::Refused => return false,
         };
         self.outer.record_reply(router, ping.sent);
         self.gateway.record_passage(ping.sent);
@@ -543,6 +611,8 @@ impl ReferencePoints {
     /// router was found, and otherwise retries or tries the next TTL. If the search fails, another
     /// is scheduled with exponential backoff.
     fn continue_search(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        let is_provider =
+            matches!(reply, HopReply::TimeExceeded(router) if self.is_provider(ping, router));
         let Some(search) = &mut self.search else {
             return;
         };
@@ -551,11 +621,13 @@ impl ReferencePoints {
             return;
         }
         match reply {
-            HopReply::TimeExceeded(router) if search.ttl == 1 => search.gateway = Some(router),
-            HopReply::TimeExceeded(router) if is_provider_address(router) => {
+            HopReply::TimeExceeded(router) if is_provider => {
                 let gateway = search.gateway;
                 self.adopt_route(ping, gateway, router);
                 return;
+            }
+            HopReply::TimeExceeded(router) if search.ttl == 1 && !self.is_router => {
+                search.gateway = Some(router);
             }
             HopReply::TimeExceeded(_) => {}
             HopReply::Lost | HopReply::Unreachable(_) if !search.is_retry => {
@@ -566,7 +638,7 @@ impl ReferencePoints {
             HopReply::Lost | HopReply::Unreachable(_) => {}
             // The ping reached its destination or could not be sent. Trying a greater TTL won't
             // find the ISP's router in either case, so end the search.
-            HopReply::Echo(_) | HopReply::NotSent | HopReply::Unusable => search.ttl = TTL_MAX,
+            _ => search.ttl = TTL_MAX,
         }
 
         if search.ttl < TTL_MAX {
@@ -604,7 +676,7 @@ impl ReferencePoints {
 }
 
 /// Returns whether `router` has a public or carrier-NAT (RFC 6598) address.
-pub(super) fn is_provider_address(router: IpAddr) -> bool {
+fn is_provider_address(router: IpAddr) -> bool {
     let is_shared = matches!(router, IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]));
     is_shared || AddressScope::classify(router, |_| false) == AddressScope::Public
 }

@@ -133,7 +133,7 @@ impl Tracer {
                 }
                 true
             }
-            HopReply::Echo(_) => {
+            HopReply::Echo(_) | HopReply::Refused => {
                 hops.push(Hop { hop, address: *destination });
                 true
             }

@@ -218,7 +218,11 @@ impl SimAgent {
         }
         for sent in prober.advance_path() {
             let reply = if self.is_exhausted { HopReply::NotSent } else { ping(&sent) };
-            let takes = if reply == HopReply::Lost { sent.timeout } else { PING_TAKES };
+            let takes = match reply {
+                HopReply::Lost => sent.timeout,
+                HopReply::Echo(round_trip) => round_trip.max(PING_TAKES),
+                _ => PING_TAKES,
+            };
             self.pings.push((now.after(takes), sent, reply));
         }
     }

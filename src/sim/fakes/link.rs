@@ -1,10 +1,12 @@
 //! The manager's side of a session, without threads or sockets.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::intake::Intake;
 use super::{Link, lock, next_keepalive};
 use crate::base::error::{Error, Result};
+use crate::manager::board::Origin;
 use crate::model::Mono;
 use crate::model::config::Capabilities;
 use crate::net::link::protocol::Hello;
@@ -31,6 +33,11 @@ impl SimLink {
             keepalive_at: next_keepalive(),
             seen_generation: 0,
         })
+    }
+
+    /// Sets the addresses at both ends of the connection.
+    pub fn set_origin(&self, agent: IpAddr, manager: IpAddr) {
+        lock(&self.link.inner).shown.origin = Some(Origin::new(agent, manager, None));
     }
 
     /// Handles a line from the agent.

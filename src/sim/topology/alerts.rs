@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::check::{Checked, REPORTED_FROM, is_clear_blockade, may_be_down, wall};
-use super::world::{Fault, Object, World};
+use super::check::{Checked, REPORTED_FROM, is_clear_blockade, may_be_down, must_blame_line, wall};
+use super::world::{Fault, ManagerAt, Object, World};
 use crate::manager::history::report::Report;
 use crate::model::Mono;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
@@ -25,9 +25,8 @@ pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) ->
     let degraded = alerts
         .iter()
         .filter(|(_, event)| matches!(event.subject, Subject::Line(_)) && is_bad_news(event));
-    match (degraded.count(), &world.loss) {
-        (0, None) | (1, Some(_)) => Ok(()),
-        (0, Some(_)) if !world.can_confirm_loss() => Ok(()),
+    match (degraded.count(), world.expected_loss()) {
+        (0, None | Some((_, None))) | (1, Some(_)) => Ok(()),
         (count, _) => Err(format!("the line was announced as degraded {count} times")),
     }
 }
@@ -90,8 +89,14 @@ fn check_site(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
 fn must_be_announced(world: &World, fault: &Fault) -> bool {
     let is_site_fault = match fault.object {
         // A manager on the same host stops too, and doesn't announce that.
-        Object::Power => world.is_manager_remote,
+        Object::Power => world.manager != ManagerAt::Home,
         Object::Portal => is_clear_blockade(world, fault),
+        Object::Provider | Object::Firewall => must_blame_line(world, fault),
+        // Without a far end, only a running manager can notice that the site is gone.
+        Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => {
+            let mut stops = world.faults.iter().filter(|other| other.object == Object::Manager);
+            !stops.any(|stop| stop.from < fault.until && stop.until.after(GROUP_WAIT) > fault.from)
+        }
         object => object <= Object::Line,
     };
     is_site_fault && fault.until.since(fault.from) >= REPORTED_FROM

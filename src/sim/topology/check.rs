@@ -3,11 +3,12 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::world::{END_S, Fault, Object, Server, World, second};
+use super::world::{END_S, Fault, Hop, ManagerAt, Object, Server, World, second};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::Report;
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::{Mono, Wall};
+use crate::model::{Mono, Wall, micros};
 use crate::sim::host::BEGINS_MS;
 
 /// A fault that lasts this long must appear in the report.
@@ -19,6 +20,8 @@ const EDGE: Duration = Duration::from_secs(20);
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How long after a fault of the site a server behind the VPN is excused, with a little to spare.
 const VPN_EXCUSED_FOR: Duration = Duration::from_secs(160);
+/// How long an agent may take to reconnect if it has not noticed that its line is back.
+const RECONNECTS_WITHIN: Duration = Duration::from_secs(40);
 /// Hosts that fail within this time of each other may be taken for a blocked line.
 const TOGETHER: Duration = Duration::from_secs(80);
 
@@ -32,6 +35,7 @@ pub fn compare(world: &World, report: &Report) -> Checked {
     for fault in &world.faults {
         if fault.until.since(fault.from) >= REPORTED_FROM && fault.object != Object::Manager {
             check_fault(world, report, fault)?;
+            check_cut_off_site(world, report, fault)?;
         }
     }
     Ok(())
@@ -53,8 +57,11 @@ fn check_target_outages(world: &World, report: &Report) -> Checked {
 pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
     world.faults.iter().any(|fault| {
         let is_remote = fault.object.cuts_off(server)
-            && (fault.object == Object::Provider
-                || (fault.object == Object::Portal && !is_clear_blockade(world, fault)));
+            && match fault.object {
+                Object::Provider | Object::Firewall => !must_blame_line(world, fault),
+                Object::Portal => !is_clear_blockade(world, fault),
+                _ => false,
+            };
         let truth = span_of(fault);
         // The first failed probe may have been lost in a brief cut just before the server died. If
         // a server behind the VPN stays down after a cut, its whole outage counts.
@@ -64,8 +71,21 @@ pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
     })
 }
 
-/// Returns whether the agent can see three networks stop because of a portal: it lasts long enough
-/// to miss a manager, and no other fault has stopped one of them shortly before.
+/// Returns whether the rules can tell that a fault beyond the provider's router is the line's.
+pub fn must_blame_line(world: &World, fault: &Fault) -> bool {
+    let is_provable = match fault.object {
+        Object::Provider => world.networks() >= 3 || (world.has_witness && world.networks() >= 2),
+        _ => {
+            world.has_witness
+                && world.hosters >= 2
+                && fault.until.since(fault.from) >= REPORTED_FROM
+        }
+    };
+    is_provable && is_clear_blockade(world, fault)
+}
+
+/// Returns whether the agent can see its far ends stop together because of `portal` or a similar fault:
+/// it lasts long enough to miss a manager, and no other fault has stopped one of them shortly before.
 pub fn is_clear_blockade(world: &World, portal: &Fault) -> bool {
     let is_disturbed = world.faults.iter().any(|other| {
         !std::ptr::eq(other, portal)
@@ -79,13 +99,43 @@ pub fn is_clear_blockade(world: &World, portal: &Fault) -> bool {
 /// Checks that the line is degraded once if it loses packets, and never otherwise.
 fn check_degraded_periods(world: &World, report: &Report) -> Checked {
     let periods = &report.sites[0].degraded;
-    let is_right = match (&world.loss, &periods[..]) {
-        (None, _) => periods.is_empty(),
-        (Some(_), []) => !world.can_confirm_loss(),
-        (Some((_, lossy)), [period]) => period.from.after(EDGE) >= wall(lossy.start),
-        (Some(_), _) => false,
+    let places: Vec<_> =
+        periods.iter().map(|period| report.sites[0].place_during(*period)).collect();
+    let is_right = match (world.expected_loss(), &periods[..]) {
+        (None | Some((_, None)), []) => true,
+        (Some((start, place)), [period]) => {
+            // A limited router sometimes answers often enough to confirm the loss of its line.
+            let is_limited = place.is_none_or(|place| place == LossPlace::ManagerPath)
+                && world.loss.is_some_and(|loss| loss.hop == Hop::Line);
+            let is_placed =
+                place == Some(places[0]) || (is_limited && places[0] == LossPlace::Line);
+            is_placed && period.from.after(EDGE) >= wall(start)
+        }
+        _ => false,
     };
-    if is_right { Ok(()) } else { Err(format!("{} degraded periods", periods.len())) }
+    if is_right { Ok(()) } else { Err(format!("degraded periods at {places:?}")) }
+}
+
+/// Checks that a long fault that cuts the whole site off is an outage of the site: with its cause if
+/// the rules can tell, and otherwise as undetermined. Only a site without a remote manager has none then.
+fn check_cut_off_site(world: &World, report: &Report, fault: &Fault) -> Checked {
+    let has_far_ends = world.networks() > 0;
+    let expected = match fault.object {
+        _ if !is_clear_blockade(world, fault) => return Ok(()),
+        Object::Power => SiteCause::Host,
+        Object::Switch => SiteCause::Lan,
+        Object::Table | Object::Ipv4 | Object::Line | Object::Portal if has_far_ends => {
+            SiteCause::Line
+        }
+        Object::Provider | Object::Firewall if must_blame_line(world, fault) => SiteCause::Line,
+        Object::Line | Object::Provider if world.manager != ManagerAt::Home => SiteCause::Unknown,
+        _ => return Ok(()),
+    };
+    let middle = fault.from.after(fault.until.since(fault.from) / 2);
+    match site_cause(report, middle) {
+        Some(cause) if cause == expected => Ok(()),
+        cause => Err(format!("{:?} is reported as {cause:?} instead of {expected}", fault.object)),
+    }
 }
 
 /// Checks that the site is reported on its backup line exactly while it is, wherever the provider's
@@ -95,8 +145,10 @@ fn check_backup_periods(world: &World, report: &Report) -> Checked {
     for now_s in (REPORTED_FROM.as_secs()..END_S).step_by(10) {
         let truth = is_on_backup(second(now_s));
         let mut minute = (now_s - REPORTED_FROM.as_secs()..=now_s).map(second);
-        let is_steady =
-            minute.all(|at| is_on_backup(at) == truth && site_fault(world, at).is_none());
+        let is_steady = minute.all(|at| {
+            is_on_backup(at) == truth
+                && site_fault(world, at).is_none_or(|object| object > Object::Portal)
+        });
         let periods = &report.sites[0].backup;
         if is_steady && periods.iter().any(|span| span.contains(wall(second(now_s)))) != truth {
             return Err(format!("at {now_s}, the site was on its backup line: {truth}"));
@@ -113,8 +165,12 @@ fn check_site_outages(world: &World, report: &Report) -> Checked {
             continue;
         }
         for at in (0..END_S).map(second).filter(|at| outage.span().contains(wall(*at))) {
-            if is_settled(world, at) && site_fault(world, at).is_none() && !is_ambiguous(world, at)
-            {
+            // An agent may take a minute to reconnect, and its whole absence is then undetermined.
+            let is_reconnecting = outage.cause == SiteCause::Unknown
+                && site_fault(world, Mono(at.0.saturating_sub(micros(RECONNECTS_WITHIN))))
+                    .is_some();
+            let is_faulty = site_fault(world, at).is_some() || is_ambiguous(world, at);
+            if is_settled(world, at) && !is_faulty && !is_reconnecting {
                 return Err(format!("the site was working at {}", seconds(wall(at))));
             }
         }
@@ -163,10 +219,20 @@ fn is_indistinguishable(world: &World, server: &Server, at: Mono) -> bool {
                 && (fault.from..fault.until).contains(&at)
                 && !is_clear_blockade(world, fault)
         }),
-        // A server that fails during a cut and returns soon after it looks like the tunnel.
-        Some(Object::Vpn | Object::Provider) if server.object == Object::Vpn => {
+        // The witness outvotes a failure that only this site sees.
+        Some(Object::Provider | Object::Firewall)
+            if world.has_witness && server.object != Object::Vpn =>
+        {
             world.faults.iter().any(|fault| {
-                fault.object <= Object::Provider
+                (fault.from..fault.until).contains(&at)
+                    && matches!(fault.object, Object::Provider | Object::Firewall)
+                    && !must_blame_line(world, fault)
+            })
+        }
+        // A server that fails during a cut and returns soon after it looks like the tunnel.
+        Some(Object::Vpn | Object::Provider | Object::Firewall) if server.object == Object::Vpn => {
+            world.faults.iter().any(|fault| {
+                fault.object <= Object::Firewall
                     && at < fault.until.after(VPN_EXCUSED_FOR)
                     && fault.from < at.after(EDGE)
             })
@@ -192,15 +258,16 @@ fn is_right(
         Object::Switch => cause == Some(SiteCause::Lan),
         Object::Router if has_live_device => cause == Some(SiteCause::Line),
         Object::Router => cause == Some(SiteCause::Lan),
-        Object::Line | Object::Portal => cause == Some(SiteCause::Line),
+        Object::Table | Object::Ipv4 | Object::Line | Object::Portal => {
+            cause == Some(SiteCause::Line)
+        }
         // Without a router, a dead LAN and the death of its last device look the same.
         Object::Device(_) if world.is_down(Object::Router, at) && !has_live_device => {
             cause == Some(SiteCause::Lan)
         }
         Object::Device(_) => is_down,
-        Object::Provider if is_only_fault_so_far(world, at) && world.hosters >= 3 => {
-            cause == Some(SiteCause::Line)
-        }
+        // `check_cut_off_site` knows which of the two it has to be.
+        Object::Provider | Object::Firewall => is_down || cause == Some(SiteCause::Line),
         _ => is_down || (is_ambiguous(world, at) && cause == Some(SiteCause::Line)),
     }
 }
@@ -240,35 +307,28 @@ fn is_visible_for_long(world: &World, server: &Server, at: Mono) -> bool {
     (before + after) as u64 >= REPORTED_FROM.as_secs()
 }
 
-fn is_only_fault_so_far(world: &World, at: Mono) -> bool {
-    world.faults.iter().filter(|fault| fault.from <= at).count() == 1
-}
-
 /// Returns the failed object that cuts the whole site off, if there is one.
 fn site_fault(world: &World, at: Mono) -> Option<Object> {
-    world.down_at(at).min().filter(|object| *object <= Object::Portal)
+    world.down_at(at).min().filter(|object| *object <= Object::Firewall)
 }
 
 /// Returns whether three networks or more have failed and nothing but websites responds, which is
 /// indistinguishable from a line that is cut behind the outer reference point, or blocked.
 fn is_ambiguous(world: &World, at: Mono) -> bool {
-    if world.is_down(Object::Provider, at) {
-        return world.hosters + u8::from(world.is_manager_remote) >= 3;
-    }
     let is_manager_down = world.is_down(Object::Manager, at);
-    let has_proof = (world.is_manager_remote && !is_manager_down)
+    let has_proof = (world.is_manager_public() && !is_manager_down)
         || world.servers.iter().any(|server| {
             matches!(server.object, Object::Hoster(_))
                 && server.port == 22
                 && !world.is_down(server.object, at)
         });
-    // A network that has returned still counts if the manager, which can't prove it, has not.
+    // A network that has returned still counts until it has been probed again.
     let has_failed = |object| {
         world.faults.iter().any(|fault| {
             fault.object == object && (fault.from..fault.until.after(TOGETHER)).contains(&at)
         })
     };
-    let failed = (0..world.hosters).map(Object::Hoster).chain([Object::Manager]);
+    let failed = (0..world.hosters).map(Object::Hoster);
     !has_proof && failed.filter(|object| has_failed(*object)).count() >= 3
 }
 

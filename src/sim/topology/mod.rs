@@ -1,10 +1,11 @@
 //! Simulates a site whose devices, switch, router, line, provider, hosters and power fail in random,
-//! overlapping ways, and compares the manager's report and alerts with what really happened. The line
-//! may also lose packets, be blocked by a portal or be replaced by a backup line, and the provider's
-//! router may limit its replies.
+//! overlapping ways, and compares the manager's report and alerts with what really happened. The
+//! router's connection table may fill up, IPv4 may fail alone, and a portal or a firewall may block the
+//! line. The LAN, the line or the provider may lose packets, the line may be slow or be replaced by a
+//! backup line, and the provider's router may limit its replies.
 //!
 //! ```text
-//! agent ─┬─ switch ── router ── line ── provider ─┬─ hosters
+//! agent ─┬─ switch ── router ── line ── provider ─┬─ up to four hosters ── a witness
 //! devices┘                                        ├─ a server behind a VPN
 //!                                                 └─ manager, unless it runs on the agent's host
 //! ```

@@ -1,17 +1,17 @@
-//! Runs a real agent and a real manager in a [`World`].
+//! Runs real agents and a real manager in a [`World`].
 
 use std::fmt::Debug;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::world::{END_S, MAIN_LINE, MANAGER, Object, Server, World, second};
+use super::world::{END_S, MAIN_LINE, ManagerAt, Object, Server, World, second};
 use crate::agent::simulated::{SimAgent, SimSession};
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::model::alert::AlertEvent;
 use crate::model::{Mono, Target};
 use crate::net::backoff::backoff_delay;
-use crate::probe::path::Contact;
+use crate::probe::path::{Contact, Dialled};
 use crate::sim::fleet::fleet_path;
 use crate::sim::host::Host;
 use crate::sim::setting;
@@ -25,6 +25,7 @@ const SPOOL_BYTES: u64 = 64 << 20;
 const EDIT_INTERVAL_S: u64 = 47;
 /// How long a connection attempt to an unreachable manager takes.
 const DIAL_TAKES: Duration = Duration::from_secs(5);
+const MANAGER_PORT: u16 = 65434;
 
 /// What the manager made of a run.
 pub struct Outcome {
@@ -33,12 +34,24 @@ pub struct Outcome {
     pub alerts: Vec<(Mono, AlertEvent)>,
 }
 
-/// The programs of a simulated site, and the connection between them.
+/// The programs of a simulated fleet.
 pub struct Site<'w> {
     world: &'w World,
     dice: SeededRng,
-    agent: Host<SimAgent>,
+    /// The agent of the site, and then the witness if there is one.
+    stations: Vec<Station<'w>>,
     manager: Host<SimManager>,
+    alerts: Vec<(Mono, AlertEvent)>,
+    /// Whether to print the programs' logs.
+    is_loud: bool,
+}
+
+/// An agent and its connection to the manager.
+struct Station<'w> {
+    world: &'w World,
+    /// Whether the agent is at another place, whose line and power never fail.
+    is_witness: bool,
+    agent: Host<SimAgent>,
     agent_side: Option<Side<SimSession>>,
     manager_side: Option<Side<SimLink>>,
     /// The bytes that each side has sent. As with TCP, they arrive once the path works again.
@@ -46,9 +59,6 @@ pub struct Site<'w> {
     to_agent: Vec<u8>,
     dial_at: Mono,
     failed_dials: u32,
-    alerts: Vec<(Mono, AlertEvent)>,
-    /// Whether to print the programs' logs.
-    is_loud: bool,
 }
 
 impl<'w> Site<'w> {
@@ -56,17 +66,13 @@ impl<'w> Site<'w> {
         time::set_mono(second(1));
         files::ensure_dir(fleet_path(0).parent().unwrap()).unwrap();
         write_fleet(world, 0);
+        let mut stations = vec![Station::new(world, "site")];
+        stations.extend(world.has_witness.then(|| Station::new(world, "witness")));
         Site {
             world,
             dice: SeededRng::new(!seed),
-            agent: Host::new("site"),
+            stations,
             manager: Host::new("manager"),
-            agent_side: None,
-            manager_side: None,
-            to_manager: Vec::new(),
-            to_agent: Vec::new(),
-            dial_at: Mono(0),
-            failed_dials: 0,
             alerts: Vec::new(),
             is_loud: setting("TCPMON_TELL", 0) > 0,
         }
@@ -82,10 +88,17 @@ impl<'w> Site<'w> {
                 edition += 1;
                 write_fleet(self.world, edition);
             }
-            self.switch_programs(now);
-            self.step_programs(now);
-            self.step_agent_side(now);
-            self.step_manager_side(now);
+            for station in &mut self.stations {
+                station.switch_agent(now, &mut self.dice);
+                station.step_agent(now, self.is_loud && !station.is_witness);
+            }
+            self.switch_manager(now);
+            self.step_manager(now);
+            for station in &mut self.stations {
+                station.step_agent_side(&self.manager, now, &mut self.dice);
+                self.manager.enter();
+                station.step_manager_side(now);
+            }
             for line in time::logged().iter().filter(|_| self.is_loud) {
                 eprintln!("{:.1} {line}", now.0 as f64 / 1e6);
             }
@@ -97,50 +110,23 @@ impl<'w> Site<'w> {
         Outcome { report: manager.report(manager.now()), alerts: self.alerts }
     }
 
-    fn is_link_usable(&self, now: Mono) -> bool {
-        let obstacle = self.world.obstacle(Object::Manager, now);
-        !self.world.is_manager_remote || obstacle.is_none_or(|object| object == Object::Manager)
-    }
-
     fn next_at(&self, now: Mono) -> Mono {
         let mut times = vec![second(END_S)];
         times.extend(self.world.next_change(now));
-        times.extend(self.agent.program.as_ref().and_then(SimAgent::next_at));
         times.extend(self.manager.program.as_ref().map(SimManager::next_at));
-        match &self.agent_side {
-            Some(side) => times.extend([side.session.next_at(), side.silent_at()]),
-            None if self.agent.program.is_some() => times.push(self.dial_at),
-            None => {}
-        }
-        if let Some(side) = &self.manager_side {
-            times.extend([side.session.next_at(), side.silent_at()]);
-        }
-        if self.is_link_usable(now) && !self.to_agent.is_empty() && self.agent_side.is_some() {
-            times.push(now);
-        }
+        times.extend(self.stations.iter().filter_map(|station| station.next_at(now)));
         times.into_iter().min().unwrap()
     }
 
-    /// Starts and stops the programs as the world demands.
-    fn switch_programs(&mut self, now: Mono) {
-        let is_dark = self.world.is_down(Object::Power, now);
-        if is_dark && self.agent.program.is_some() {
-            self.agent_side = None;
-            self.to_manager.clear();
-            self.agent.cut_power(now, &mut self.dice);
-        } else if !is_dark && self.agent.program.is_none() {
-            self.agent.boot.1 = now;
-            self.agent.enter();
-            let agent = SimAgent::start(&self.agent.dir, &self.agent.name, SPOOL_BYTES);
-            self.agent.program.insert(agent.unwrap()).times_connects = true;
-            self.dial_at = now;
-            self.failed_dials = 0;
-        }
-
-        let loses_power = is_dark && !self.world.is_manager_remote;
+    /// Starts and stops the manager as the world demands.
+    fn switch_manager(&mut self, now: Mono) {
+        let loses_power =
+            self.world.is_down(Object::Power, now) && self.world.manager == ManagerAt::Home;
         let is_stopped = loses_power || self.world.is_down(Object::Manager, now);
         if is_stopped && self.manager.program.is_some() {
-            self.manager_side = None;
+            for station in &mut self.stations {
+                station.manager_side = None;
+            }
             if loses_power {
                 self.manager.cut_power(now, &mut self.dice);
             } else {
@@ -154,16 +140,7 @@ impl<'w> Site<'w> {
         }
     }
 
-    fn step_programs(&mut self, now: Mono) {
-        let world = self.world;
-        self.agent.enter();
-        if let Some(agent) = &mut self.agent.program {
-            let is_loud = self.is_loud;
-            agent.step_with_pings(
-                |target| tell(is_loud, &target.name, world.connect(server_of(world, target), now)),
-                |ping| tell(is_loud, ping, world.ping(ping)),
-            );
-        }
+    fn step_manager(&mut self, now: Mono) {
         self.manager.enter();
         if let Some(manager) = &mut self.manager.program {
             manager.turn(|message| {
@@ -175,13 +152,92 @@ impl<'w> Site<'w> {
             }
         }
     }
+}
 
-    fn step_agent_side(&mut self, now: Mono) {
-        let is_usable = self.is_link_usable(now);
+impl<'w> Station<'w> {
+    fn new(world: &'w World, name: &str) -> Station<'w> {
+        Station {
+            world,
+            is_witness: name == "witness",
+            agent: Host::new(name),
+            agent_side: None,
+            manager_side: None,
+            to_manager: Vec::new(),
+            to_agent: Vec::new(),
+            dial_at: Mono(0),
+            failed_dials: 0,
+        }
+    }
+
+    /// Returns whether packets reach the manager's host, on an old connection or a new one.
+    fn reaches_manager(&self, is_new: bool, now: Mono) -> bool {
+        let mut obstacles = self.world.down_at(now).filter(|down| down.cuts_off(Object::Manager));
+        self.is_witness
+            || self.world.manager == ManagerAt::Home
+            || obstacles
+                .all(|object| object == Object::Manager || (object == Object::Table && !is_new))
+    }
+
+    fn next_at(&self, now: Mono) -> Option<Mono> {
+        let mut times = Vec::from_iter(self.agent.program.as_ref().and_then(SimAgent::next_at));
+        match &self.agent_side {
+            Some(side) => times.extend([side.session.next_at(), side.silent_at()]),
+            None if self.agent.program.is_some() => times.push(self.dial_at),
+            None => {}
+        }
+        if let Some(side) = &self.manager_side {
+            times.extend([side.session.next_at(), side.silent_at()]);
+        }
+        if self.reaches_manager(false, now)
+            && !self.to_agent.is_empty()
+            && self.agent_side.is_some()
+        {
+            times.push(now);
+        }
+        times.into_iter().min()
+    }
+
+    /// Starts and stops the agent as the world demands.
+    fn switch_agent(&mut self, now: Mono, dice: &mut SeededRng) {
+        let is_dark = self.world.is_down(Object::Power, now) && !self.is_witness;
+        if is_dark && self.agent.program.is_some() {
+            self.agent_side = None;
+            self.to_manager.clear();
+            self.agent.cut_power(now, dice);
+        } else if !is_dark && self.agent.program.is_none() {
+            self.agent.boot.1 = now;
+            self.agent.enter();
+            let agent = SimAgent::start(&self.agent.dir, &self.agent.name, SPOOL_BYTES);
+            self.agent.program.insert(agent.unwrap()).times_connects = true;
+            self.dial_at = now;
+            self.failed_dials = 0;
+        }
+    }
+
+    fn step_agent(&mut self, now: Mono, is_loud: bool) {
+        let Station { world, is_witness, .. } = *self;
+        self.agent.enter();
+        let Some(agent) = &mut self.agent.program else { return };
+        if is_witness {
+            agent.step_with_pings(
+                |target| world.connect_from_elsewhere(server_of(world, target).object, now),
+                |ping| world.ping_from_elsewhere(ping),
+            );
+        } else {
+            let connect = |Server { object, port, .. }: &Server| world.connect(*object, *port, now);
+            agent.step_with_pings(
+                |target| tell(is_loud, &target.name, connect(server_of(world, target))),
+                |ping| tell(is_loud, ping, world.ping(ping)),
+            );
+        }
+    }
+
+    fn step_agent_side(&mut self, manager: &Host<SimManager>, now: Mono, dice: &mut SeededRng) {
+        let is_usable = self.reaches_manager(false, now);
         self.agent.enter();
         let Some(side) = &mut self.agent_side else {
             if self.agent.program.is_some() && self.dial_at <= now {
-                self.dial(now);
+                self.dial(manager, now, dice);
             }
             return;
         };
@@ -190,7 +246,7 @@ impl<'w> Site<'w> {
             self.agent_side = None;
             self.to_manager.clear();
             self.failed_dials = 0;
-            self.wait_before_dialling(now);
+            self.wait_before_dialling(now, dice);
             return;
         }
 
@@ -210,8 +266,7 @@ impl<'w> Site<'w> {
     }
 
     fn step_manager_side(&mut self, now: Mono) {
-        let is_usable = self.is_link_usable(now);
-        self.manager.enter();
+        let is_usable = self.reaches_manager(false, now);
         if let Some(side) = self.manager_side.take_if(|side| side.silent_at() <= now) {
             side.session.end("silent");
         }
@@ -236,53 +291,64 @@ impl<'w> Site<'w> {
         }
     }
 
-    fn dial(&mut self, now: Mono) {
-        let peer = self.world.is_manager_remote.then_some(IpAddr::from(MANAGER));
-        let is_usable = self.is_link_usable(now);
+    fn dial(&mut self, host: &Host<SimManager>, now: Mono, dice: &mut SeededRng) {
+        let peer = self.world.manager_ip();
+        let is_usable = self.reaches_manager(true, now);
         let agent = self.agent.program.as_ref().unwrap();
+        let dialled = match &host.program {
+            _ if !is_usable => Dialled::Unanswered,
+            Some(_) => Dialled::Accepted,
+            None => Dialled::Refused,
+        };
         if let Some(ip) = peer {
-            let contact =
-                if is_usable { Contact::ManagerReached } else { Contact::ManagerUnanswered };
-            agent.record_contact(ip, contact);
+            agent.record_contact(ip, Contact::ManagerDialled(MANAGER_PORT, dialled));
         }
-        let Some(manager) = self.manager.program.as_ref().filter(|_| is_usable) else {
-            self.wait_before_dialling(if is_usable { now } else { now.after(DIAL_TAKES) });
+        let Some(manager) = host.program.as_ref().filter(|_| is_usable) else {
+            self.wait_before_dialling(if is_usable { now } else { now.after(DIAL_TAKES) }, dice);
             return;
         };
 
-        self.manager.enter();
+        host.enter();
         if let Some(side) = self.manager_side.take() {
             side.session.end("replaced by a newer connection");
         }
         let hello = manager.hello();
         self.agent.enter();
         let (hello, session) = agent.accept_from(&hello, peer).unwrap();
-        self.manager.enter();
+        host.enter();
         let link = manager.begin(&self.agent.name, &hello).unwrap();
+        if let Some(ip) = peer {
+            let network = u8::from(self.is_witness);
+            link.set_origin(IpAddr::from([100, 64 + network, 0, 2]), ip);
+        }
         self.agent_side = Some(Side { session, heard_at: now });
         self.manager_side = Some(Side { session: link, heard_at: now });
         self.to_agent.clear();
         self.to_manager.clear();
     }
 
-    fn wait_before_dialling(&mut self, from: Mono) {
+    fn wait_before_dialling(&mut self, from: Mono, dice: &mut SeededRng) {
         self.failed_dials += 1;
-        self.dial_at = from.after(backoff_delay(self.failed_dials, self.dice.next_u64()));
+        self.dial_at = from.after(backoff_delay(self.failed_dials, dice.next_u64()));
     }
 }
 
 /// Writes the fleet file. Its editions differ only in the note on the status page.
 fn write_fleet(world: &World, edition: u64) {
-    let targets: Vec<String> = world
-        .servers
-        .iter()
-        .map(|Server { name, ip, port, .. }| {
-            format!(r#"{{"name":"{name}","address":"{ip}:{port}"}}"#)
-        })
-        .collect();
+    let mut targets = Vec::new();
+    for Server { name, ip, port, object } in &world.servers {
+        let is_shared = world.has_witness && matches!(object, Object::Hoster(_));
+        let witness = if is_shared { r#","witness""# } else { "" };
+        targets.push(format!(
+            r#"{{"name":"{name}","address":"{ip}:{port}","agents":["site"{witness}]}}"#
+        ));
+    }
+    let witness =
+        if world.has_witness { r#",{"name":"witness","address":"127.0.0.1:1001"}"# } else { "" };
     let fleet = format!(
-        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}],"alerts":[{{"name":"log","run":["/log"]}}],"defaults":{{"interval":"{}s","timeout":"3s"}},"targets":[{}]}}"#,
+        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}{witness}],"alerts":[{{"name":"log","run":["/log"]}}],"defaults":{{"interval":"{}s","timeout":"{}s"}},"targets":[{}]}}"#,
         world.interval_s,
+        world.timeout().as_secs(),
         targets.join(",")
     );
     files::replace(&fleet_path(0), fleet.as_bytes()).unwrap();

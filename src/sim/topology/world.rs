@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::agent::simulated::Finding;
+use crate::model::line::LossPlace;
 use crate::model::{FailureKind, Mono};
 use crate::probe::path::{HopPing, HopReply};
 use crate::sys::clock::simulated::SeededRng;
@@ -23,8 +24,10 @@ pub const MAIN_LINE: &str = "100.64.0.0/16";
 /// A VPN tunnel survives a shorter cut of the line.
 const TUNNEL_SURVIVES: Duration = Duration::from_secs(30);
 const ROUND_TRIP: Duration = Duration::from_millis(20);
-pub const MANAGER: [u8; 4] = [203, 0, 113, 99];
-pub const TIMEOUT: Duration = Duration::from_secs(3);
+const PROVIDER_V6: [u16; 8] = [0x2001, 0xdb8, 0xf, 0, 0, 0, 0, 1];
+const GATEWAY_V6: [u16; 8] = [0x2001, 0xdb8, 1, 0, 0, 0, 0, 1];
+/// When the line is lossy or slow, if it is at all.
+const IMPAIRED: Range<Mono> = second(60)..second(400);
 
 /// Something that can fail. The variants up to `Provider` are ordered by distance from the agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,11 +36,17 @@ pub enum Object {
     Power,
     Switch,
     Router,
+    /// The router's connection table is full: only the existing link to the manager passes.
+    Table,
+    /// IPv4 on the line, while the manager is reached over IPv6.
+    Ipv4,
     Line,
     /// The provider lets nothing pass, and its portal answers the web ports.
     Portal,
     /// The network behind the provider's first router, which itself keeps replying.
     Provider,
+    /// A firewall that lets only the manager through.
+    Firewall,
     Device(u8),
     /// One /16 network, with all of its servers.
     Hoster(u8),
@@ -45,6 +54,32 @@ pub enum Object {
     Vpn,
     /// The manager's process. Its host keeps refusing connections.
     Manager,
+}
+
+/// Where the agent reaches its manager.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ManagerAt {
+    /// On its own host.
+    Home,
+    Ipv4,
+    Ipv6,
+    /// At a private address beyond the line.
+    Vpn,
+}
+
+/// Where packets are lost, ordered by distance from the agent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Hop {
+    Lan,
+    Line,
+    /// Behind the provider's first router.
+    Core,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Loss {
+    pub percent: u64,
+    pub hop: Hop,
 }
 
 #[derive(Debug, Clone)]
@@ -68,8 +103,9 @@ pub struct World {
     pub servers: Vec<Server>,
     pub hosters: u8,
     pub interval_s: u64,
-    /// Whether the manager is on the internet, rather than on the agent's host.
-    pub is_manager_remote: bool,
+    pub manager: ManagerAt,
+    /// Whether an agent at another place, whose line never fails, probes the hosters too.
+    pub has_witness: bool,
     /// Whether the router reports "unreachable" while the line is down, rather than nothing.
     router_rejects: bool,
     /// The number of routers with private addresses between the gateway and the line.
@@ -79,16 +115,20 @@ pub struct World {
     router_replies_at: Cell<Mono>,
     /// How long the VPN takes to reconnect after a cut.
     tunnel_delay: Duration,
-    /// The line's packet loss in percent, and when it applies.
-    pub loss: Option<(u64, Range<Mono>)>,
+    /// The packet loss during [`IMPAIRED`].
+    pub loss: Option<Loss>,
+    /// Whether round trips across the line take 2 to 4 seconds during [`IMPAIRED`].
+    pub is_slow: bool,
     /// When the router uses its backup line.
     pub backup: Option<Range<Mono>>,
     pub faults: Vec<Fault>,
     /// Decides which packets are lost.
     dice: Cell<u64>,
+    /// The numbers of packets for far ends that were exposed to the loss, and that it has hit.
+    exposed: Cell<(u64, u64)>,
 }
 
-pub fn second(count: u64) -> Mono {
+pub const fn second(count: u64) -> Mono {
     Mono(count * 1_000_000)
 }
 
@@ -97,9 +137,10 @@ impl Object {
     pub fn cuts_off(self, server: Object) -> bool {
         match self {
             Object::Power | Object::Switch => true,
-            Object::Router | Object::Line | Object::Portal | Object::Provider => {
+            Object::Router | Object::Table | Object::Line | Object::Portal | Object::Provider => {
                 !matches!(server, Object::Device(_))
             }
+            Object::Ipv4 | Object::Firewall => matches!(server, Object::Hoster(_) | Object::Vpn),
             _ => self == server,
         }
     }
@@ -116,7 +157,7 @@ impl World {
             let ip = [192, 168, 77, 10 + device].into();
             servers.push(Server { name: format!("device{device}"), ip, port: 80, object });
         }
-        let hosters = 1 + dice.below(4) as u8;
+        let hosters = *dice.one_of(&[0, 1, 1, 2, 2, 3, 4]);
         for hoster in 0..hosters {
             let object = Object::Hoster(hoster);
             objects.push(object);
@@ -130,14 +171,20 @@ impl World {
                 servers.push(Server { name: format!("hoster{hoster}-{server}"), ip, port, object });
             }
         }
-        let is_manager_remote = dice.once_in(2);
-        if is_manager_remote {
-            objects.push(Object::Manager);
+        use ManagerAt::{Home, Ipv4, Ipv6, Vpn};
+        let places = [Ipv4, Ipv4, Vpn, Ipv6, Home, Home];
+        let manager = *dice.one_of(if hosters == 0 { &places[..3] } else { &places });
+        let is_public = matches!(manager, Ipv4 | Ipv6);
+        objects.extend((manager != Home).then_some(Object::Manager));
+        objects.extend((hosters + u8::from(is_public) >= 3).then_some(Object::Portal));
+        objects.extend((manager == Ipv4).then_some(Object::Table));
+        objects.extend((manager == Ipv6).then_some(Object::Ipv4));
+        objects.extend((is_public && hosters > 0).then_some(Object::Firewall));
+        if hosters == 0 && manager == Vpn {
+            // Without a public address the agent finds no gateway, and can only guess about its LAN.
+            objects.retain(|object| !matches!(object, Object::Switch | Object::Router));
         }
-        if hosters + u8::from(is_manager_remote) >= 3 {
-            objects.push(Object::Portal);
-        }
-        if dice.once_in(2) {
+        if hosters > 0 && dice.once_in(2) {
             let object = Object::Vpn;
             objects.push(object);
             servers.push(Server {
@@ -148,16 +195,19 @@ impl World {
             });
         }
 
-        let loss = dice.once_in(5).then(|| (20 + dice.below(11), second(60)..second(400)));
-        if loss.is_some() {
-            // The agent can't time a fault to within seconds while packets are being lost.
-            objects.retain(|object| matches!(object, Object::Device(_)));
+        let hop = *dice.one_of(&[Hop::Lan, Hop::Line, Hop::Line, Hop::Core]);
+        let loss = Loss { percent: 20 + dice.below(17), hop };
+        let loss = dice.once_in(4).then_some(loss);
+        let is_slow = loss.is_none() && dice.once_in(15);
+        if loss.is_some() || is_slow {
+            // The agent can't time a fault to within seconds while packets are lost or late.
+            objects.retain(|object| matches!(object, Object::Device(_)) && hop != Hop::Lan);
         }
         let backup_from = second(FAULTS_BEGIN_S.start + dice.below(300));
         let backup = backup_from..backup_from.after(Duration::from_secs(90 + dice.below(120)));
 
         let mut faults = Vec::new();
-        let count = if objects.is_empty() { 0 } else { 2 + dice.below(5) };
+        let count = if objects.is_empty() { 0 } else { 1 + dice.below(6) };
         for _ in 0..count {
             let begin_ms = dice.below(1000 * (FAULTS_BEGIN_S.end - FAULTS_BEGIN_S.start));
             let from = second(FAULTS_BEGIN_S.start).after(Duration::from_millis(begin_ms));
@@ -170,17 +220,46 @@ impl World {
             servers,
             hosters,
             interval_s: *dice.one_of(&[5, 10, 10, 15]),
-            is_manager_remote,
+            manager,
+            has_witness: manager != Home && hosters > 0 && dice.once_in(2),
             router_rejects: dice.once_in(3),
             inner_routers: *dice.one_of(&[0, 0, 1]),
             router_limit: Duration::from_secs(*dice.one_of(&[0, 0, 1, 3])),
             router_replies_at: Cell::default(),
             tunnel_delay: Duration::from_secs(dice.below(90)),
             loss,
-            backup: dice.once_in(4).then_some(backup),
+            is_slow,
+            // The agent follows the provider's router in one family, and `main_line` lists IPv4.
+            backup: (dice.once_in(4) && manager != Ipv6 && (hosters > 0 || is_public))
+                .then_some(backup),
             faults,
             dice: Cell::new(dice.next_u64()),
+            exposed: Cell::default(),
         }
+    }
+
+    /// Returns the manager's address, or `None` if it is on the agent's host.
+    pub fn manager_ip(&self) -> Option<IpAddr> {
+        match self.manager {
+            ManagerAt::Home => None,
+            ManagerAt::Ipv4 => Some([203, 0, 113, 99].into()),
+            ManagerAt::Ipv6 => Some([0x2001, 0xdb8, 9, 0, 0, 0, 0, 0x99].into()),
+            ManagerAt::Vpn => Some([10, 8, 0, 1].into()),
+        }
+    }
+
+    pub fn is_manager_public(&self) -> bool {
+        matches!(self.manager, ManagerAt::Ipv4 | ManagerAt::Ipv6)
+    }
+
+    /// Returns the number of networks that have far ends.
+    pub fn networks(&self) -> u8 {
+        self.hosters + u8::from(self.is_manager_public())
+    }
+
+    /// Returns the timeout of the probes, which allows for a slow line.
+    pub fn timeout(&self) -> Duration {
+        Duration::from_secs(if self.is_slow { 5 } else { 3 })
     }
 
     /// Returns the objects that are down at `at`.
@@ -205,21 +284,50 @@ impl World {
         edges.filter(|edge| *edge > now).min()
     }
 
-    /// Returns whether two points beyond the gateway can measure the line's loss.
-    pub fn can_confirm_loss(&self) -> bool {
-        let hosts = self.servers.iter().filter(|server| matches!(server.object, Object::Hoster(_)));
-        let has_router = self.router_limit < Duration::from_secs(1);
-        hosts.count() + usize::from(self.is_manager_remote) + usize::from(has_router) >= 2
+    /// Returns when the loss begins, and where the agent must place it. The place is `None` if a single
+    /// network can't confirm the loss.
+    pub fn expected_loss(&self) -> Option<(Mono, Option<LossPlace>)> {
+        let hop = self.loss?.hop;
+        let has_routers = self.networks() > 0;
+        let has_devices =
+            self.servers.iter().any(|server| matches!(server.object, Object::Device(_)));
+        let router_shares =
+            has_routers && hop <= Hop::Line && self.router_limit < Duration::from_secs(1);
+        let (sent, lost) = self.exposed.get();
+        // A manager alone gets three pings a minute, and so few may all be lucky.
+        let place = if self.hosters == 0 && 100 * lost < 15 * sent {
+            None
+        } else if hop == Hop::Lan && (has_routers || has_devices) {
+            Some(LossPlace::Lan)
+        } else if self.networks() >= 2 || router_shares {
+            Some(LossPlace::Line)
+        } else {
+            (self.hosters == 0).then_some(LossPlace::ManagerPath)
+        };
+        Some((IMPAIRED.start, place))
     }
 
-    /// Returns whether the line loses a packet that is sent at `at`, or its reply.
-    fn loses_packet(&self, at: Mono) -> bool {
-        let Some((percent, _)) = self.loss.as_ref().filter(|(_, lossy)| lossy.contains(&at)) else {
-            return false;
-        };
+    fn roll(&self, below: u64) -> u64 {
         let mut dice = SeededRng::new(self.dice.get());
         self.dice.set(dice.next_u64());
-        dice.below(100) < *percent
+        dice.below(below)
+    }
+
+    /// Returns whether a packet that is sent at `at` and gets as far as `hop` is lost, or its reply.
+    fn loses_packet(&self, hop: Hop, at: Mono) -> bool {
+        let loss = self.loss.filter(|loss| loss.hop <= hop && IMPAIRED.contains(&at));
+        let is_lost = loss.is_some_and(|loss| self.roll(100) < loss.percent);
+        if loss.is_some() && hop == Hop::Core {
+            let (sent, lost) = self.exposed.get();
+            self.exposed.set((sent + 1, lost + u64::from(is_lost)));
+        }
+        is_lost
+    }
+
+    /// Returns the round-trip time across the line for a packet that is sent at `at`.
+    fn round_trip(&self, at: Mono) -> Duration {
+        let is_slow = self.is_slow && IMPAIRED.contains(&at);
+        if is_slow { Duration::from_millis(2000 + self.roll(2000)) } else { ROUND_TRIP }
     }
 
     fn is_tunnel_reconnecting(&self, at: Mono) -> bool {
@@ -230,43 +338,92 @@ impl World {
         })
     }
 
-    /// Returns the outcome of a connection attempt that starts now. A lost SYN is sent once more.
-    pub fn connect(&self, server: &Server, now: Mono) -> Finding {
-        let crosses_line = Object::Line.cuts_off(server.object);
+    /// Returns the outcome of a connection to `port` of `object` that starts now. A lost SYN is sent
+    /// once more.
+    pub fn connect(&self, object: Object, port: u16, now: Mono) -> Finding {
+        let crosses_line = Object::Line.cuts_off(object);
         for delay in [Duration::ZERO, Duration::from_secs(1)] {
             let sent = now.after(delay);
-            let failure = match self.obstacle(server.object, sent) {
-                _ if crosses_line && self.loses_packet(sent) => continue,
-                None if server.object == Object::Vpn && self.is_tunnel_reconnecting(sent) => {
+            let failure = match self.obstacle(object, sent) {
+                _ if self.loses_packet(if crosses_line { Hop::Core } else { Hop::Lan }, sent) => {
                     continue;
                 }
+                None if object == Object::Vpn && self.is_tunnel_reconnecting(sent) => continue,
                 None => None,
                 Some(Object::Line) if self.router_rejects => Some(FailureKind::Unreachable),
-                Some(Object::Portal) if server.port == 80 => None,
-                Some(Object::Portal) if server.port == 443 => Some(FailureKind::Mismatch),
+                Some(Object::Portal) if port == 80 => None,
+                Some(Object::Portal) if port == 443 => Some(FailureKind::Mismatch),
+                Some(Object::Manager) => Some(FailureKind::Refused),
                 Some(_) => continue,
             };
-            return (delay + ROUND_TRIP, failure);
+            return (
+                delay + if crosses_line { self.round_trip(sent) } else { ROUND_TRIP },
+                failure,
+            );
         }
-        (TIMEOUT, Some(FailureKind::Timeout))
+        (self.timeout(), Some(FailureKind::Timeout))
+    }
+
+    /// Returns the outcome of the witness's connection to a server.
+    pub fn connect_from_elsewhere(&self, server: Object, now: Mono) -> Finding {
+        if self.is_down(server, now) {
+            (self.timeout(), Some(FailureKind::Timeout))
+        } else {
+            (ROUND_TRIP, None)
+        }
+    }
+
+    /// Returns the outcome of the witness's ping or test connection.
+    pub fn ping_from_elsewhere(&self, ping: &HopPing) -> HopReply {
+        let server = self.servers.iter().find(|server| server.ip == ping.destination);
+        match ping.ttl {
+            _ if ping.port().is_some() && self.is_down(Object::Manager, ping.sent) => {
+                HopReply::Refused
+            }
+            1 => HopReply::TimeExceeded(GATEWAY.into()),
+            2 => HopReply::TimeExceeded(BACKUP_PROVIDER.into()),
+            _ if server.is_some_and(|server| self.is_down(server.object, ping.sent)) => {
+                HopReply::Lost
+            }
+            _ => HopReply::Echo(ROUND_TRIP),
+        }
     }
 
     pub fn ping(&self, ping: &HopPing) -> HopReply {
+        if let Some(port) = ping.port() {
+            return match self.connect(Object::Manager, port, ping.sent) {
+                (took, None) => HopReply::Echo(took),
+                (_, Some(FailureKind::Refused)) => HopReply::Refused,
+                _ => HopReply::Lost,
+            };
+        }
+        let is_ipv6 = ping.destination.is_ipv6();
+        let gateway = if is_ipv6 { GATEWAY_V6.into() } else { GATEWAY.into() };
         let provider_ttl = 2 + self.inner_routers;
-        match self.down_at(ping.sent).min() {
+        let hop = match ping.ttl {
+            ttl if ttl < provider_ttl || ping.destination == gateway => Hop::Lan,
+            ttl if ttl == provider_ttl => Hop::Line,
+            _ => Hop::Core,
+        };
+        let round_trip = self.round_trip(ping.sent);
+        let down = self.down_at(ping.sent).filter(|object| !(is_ipv6 && *object == Object::Ipv4));
+        match down.min() {
             Some(Object::Power | Object::Switch | Object::Router) => HopReply::Lost,
-            _ if ping.destination == IpAddr::from(GATEWAY) => HopReply::Echo(Duration::ZERO),
-            Some(Object::Line) if self.router_rejects => HopReply::Unreachable(GATEWAY.into()),
-            _ if ping.ttl == 1 => HopReply::TimeExceeded(GATEWAY.into()),
+            _ if self.loses_packet(hop, ping.sent) => HopReply::Lost,
+            _ if ping.destination == gateway => HopReply::Echo(Duration::ZERO),
+            Some(Object::Table) => HopReply::Lost,
+            Some(Object::Line) if self.router_rejects => HopReply::Unreachable(gateway),
+            _ if ping.ttl == 1 => HopReply::TimeExceeded(gateway),
             _ if ping.ttl < provider_ttl => HopReply::TimeExceeded([10, 0, 0, ping.ttl].into()),
-            Some(Object::Line) => HopReply::Lost,
-            _ if self.loses_packet(ping.sent) => HopReply::Lost,
+            Some(Object::Ipv4 | Object::Line) => HopReply::Lost,
+            _ if round_trip > ping.timeout => HopReply::Lost,
+            _ if ping.ttl == provider_ttl && is_ipv6 => HopReply::TimeExceeded(PROVIDER_V6.into()),
             _ if ping.ttl == provider_ttl => self.ping_provider(ping.sent),
             _ => {
                 let server = self.servers.iter().find(|server| server.ip == ping.destination);
                 let object = server.map_or(Object::Manager, |server| server.object);
                 match self.obstacle(object, ping.sent) {
-                    None | Some(Object::Manager) => HopReply::Echo(ROUND_TRIP),
+                    None | Some(Object::Manager) => HopReply::Echo(round_trip),
                     Some(_) => HopReply::Lost,
                 }
             }
@@ -289,16 +446,17 @@ impl fmt::Display for World {
             self.servers.iter().map(|server| format!("{}:{}", server.name, server.port)).collect();
         writeln!(
             f,
-            "  every {}s, remote manager: {}, router rejects: {}, targets: {}",
+            "  every {}s, manager: {:?}, witness: {}, router rejects: {}, targets: {}",
             self.interval_s,
-            self.is_manager_remote,
+            self.manager,
+            self.has_witness,
             self.router_rejects,
             names.join(" ")
         )?;
         writeln!(
             f,
-            "  router limit: {:?}, tunnel delay: {:?}, loss: {:?}, backup: {:?}",
-            self.router_limit, self.tunnel_delay, self.loss, self.backup
+            "  router limit: {:?}, tunnel delay: {:?}, loss: {:?}, slow: {}, backup: {:?}",
+            self.router_limit, self.tunnel_delay, self.loss, self.is_slow, self.backup
         )?;
         for Fault { object, from, until } in &self.faults {
             writeln!(

@@ -154,8 +154,9 @@ impl LiveAgent {
         self.has_delivered = true;
     }
 
-    /// Updates the verdict on the agent's uplink from its anchors and its latest keepalive.
-    pub(super) fn refresh_uplink(&mut self, rows: &Rows) {
+    /// Updates the verdict on the agent's uplink from its anchors and what it has `reported`. See
+    /// [`offline_since`].
+    pub(super) fn refresh_uplink(&mut self, rows: &Rows, reported: Option<Wall>) {
         let anchors = &rows.layout().anchors[self.no];
         // Use the raw timelines, because `FleetTimelines::row` masks failures while the uplink is
         // down.
@@ -168,7 +169,6 @@ impl LiveAgent {
         if std::mem::replace(&mut self.has_anchors, anchors.is_some()) && anchors.is_none() {
             self.uplink_down = None;
         }
-        let reported = self.link.as_ref().and_then(|link| link.offline);
         self.uplink_down = offline_since(self.uplink_down, anchors, reported);
     }
 

@@ -1,5 +1,6 @@
 //! The agents: their connections, the records that they deliver, and their sites.
 
+mod doubts;
 mod holds;
 mod link_state;
 mod live_agent;
@@ -18,7 +19,7 @@ use super::clock_step::ClockStep;
 use super::rows::Rows;
 use super::saved::SavedSite;
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
-use crate::manager::evaluate::site::{CurrentLine, Guess, SiteTimeline, is_guess};
+use crate::manager::evaluate::site::{CurrentLine, Guess, SiteTimeline, Verdict, is_guess};
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition};
 use crate::model::config::{BUILT_IN, Catalogue, Fleet};
@@ -161,14 +162,15 @@ impl Agents {
             self.sites.mark_dirty(index);
         }
         agent.link = Some(link);
-        agent.refresh_uplink(rows);
+        agent.refresh_uplink(rows, self.sites.reported_offline(agent, index));
         notice
     }
 
     /// Updates an agent's uplink and site from the current timelines. Returns a line for the event
     /// log if that reveals the cause of a past disconnection.
     pub fn evaluate(&mut self, rows: &Rows, agent: AgentNo, now: Wall) -> Option<String> {
-        self.agents[agent].refresh_uplink(rows);
+        let reported = self.sites.reported_offline(&self.agents[agent], agent);
+        self.agents[agent].refresh_uplink(rows, reported);
         let notice = self.sites.review_absence(&self.agents, rows, agent, now);
         self.update_site(rows, agent, now);
         notice
@@ -182,6 +184,26 @@ impl Agents {
     /// Passes new outages of the agents' networks on to the timelines of their targets.
     pub fn update_faults(&mut self, rows: &mut Rows, now: Wall) {
         self.sites.update_faults(rows, now);
+    }
+
+    /// Settles the agents' doubts about their lines, and returns whether there is a new verdict.
+    pub fn settle_doubts(&mut self, rows: &Rows, started_at: Wall, now: Wall) -> bool {
+        self.sites.started_at = started_at;
+        let mut has_changed = false;
+        for agent in self.all() {
+            has_changed |=
+                self.sites.settle_doubts(&self.agents, rows, agent, witnesses::compare, now);
+        }
+        has_changed
+    }
+
+    pub fn take_changed_verdicts(&mut self, agent: AgentNo) -> Option<Vec<Verdict>> {
+        self.sites.doubts_mut(agent).take_changed()
+    }
+
+    pub fn restore_verdicts(&mut self, agent: AgentNo, verdicts: &[Verdict]) {
+        self.sites.doubts_mut(agent).verdicts = verdicts.to_vec();
+        self.sites.mark_dirty(agent);
     }
 
     /// Evaluates the sites after their agents' conditions have been announced, and returns the
@@ -285,8 +307,10 @@ impl Agents {
             let path = agent.connected_link().and_then(|link| link.path);
             let mut guess =
                 path.and_then(|path| Guess::follow(agent.guess, path, agent.clock(now), now));
-            let collect = |since| witnesses::collect(&self.agents, rows, index, since);
-            if guess.as_mut().is_some_and(|guess| guess.review(collect, now)) {
+            let is_wrong = |since| {
+                witnesses::disproves_guess(&self.sites.view(&self.agents, rows), index, since)
+            };
+            if guess.as_mut().is_some_and(|guess| guess.review(is_wrong, now)) {
                 overruled.push(agent.name.clone());
             }
             self.agents[index].guess = guess;

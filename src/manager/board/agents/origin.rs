@@ -43,6 +43,11 @@ impl Origin {
         Some(Origin::new(socket.peer_addr().ok()?.ip(), socket.local_addr().ok()?.ip(), reported))
     }
 
+    /// Returns the address at the manager's end.
+    pub fn manager(self) -> IpAddr {
+        self.manager
+    }
+
     /// Returns whether the agent connects from outside the manager's network, that is, through NAT
     /// or from a public address.
     pub fn is_outside(self) -> bool {

@@ -9,24 +9,27 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::doubts::Doubts;
 use super::link_state::LinkState;
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
 use super::site_alerts::SiteNow;
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Family};
 use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::Rows;
+use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Absence, CurrentLine, Disconnection, LineLink, LineState, ONGOING, OtherAgent, OwnSite,
-    RESTART_MAX, RowHistory, SiteCause, SiteContext, SiteOutage, SiteRecords, SiteTimeline,
-    describe_evidence, network_faults,
+    Absence, Comparison, CurrentLine, Disconnection, DoubtedPeriod, LineLink, LineState, ONGOING,
+    OtherAgent, OwnSite, RESTART_MAX, RowHistory, SiteCause, SiteContext, SiteOutage, SiteRecords,
+    SiteTimeline, describe_evidence, network_faults,
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Name, PathEvidence, Wall};
+use crate::net::listen;
 
 /// The longest time to delay announcing a reconnection. The delay gives the agent's backlog of
 /// records a chance to reveal why it was disconnected.
@@ -43,6 +46,7 @@ const REBUILD_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 struct LiveSite {
     records: SiteRecords,
+    doubts: Doubts,
     /// The agent's past disconnections from the manager, oldest first. A disconnection is added
     /// only after the manager has tried to determine its cause.
     absences: Vec<Absence>,
@@ -69,6 +73,8 @@ pub(super) struct Sites {
     sites: Vec<LiveSite>,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
+    /// When the manager started.
+    pub started_at: Wall,
     /// The manager's own site, as of the last evaluation.
     pub own: OwnSite,
 }
@@ -89,7 +95,7 @@ impl Sites {
     }
 
     pub fn has_dirty(&self) -> bool {
-        self.sites.iter().any(|site| site.built_at.is_none())
+        self.sites.iter().any(|site| site.built_at.is_none() || site.doubts.is_pending())
     }
 
     /// Passes the network faults of each site that has new input on to `rows`.
@@ -97,10 +103,57 @@ impl Sites {
         for (index, site) in (0..).map(AgentNo).zip(&mut self.sites) {
             site.built_at.take_if(|at| now.since(*at) >= REBUILD_INTERVAL);
             if site.built_at.is_none() || !site.has_passed_faults {
-                rows.set_faults(index, network_faults(&[&site.records], now));
+                // No target is blamed while the comparison with other places is pending.
+                let context = site.doubts.context(true);
+                rows.set_faults(index, network_faults(&[&site.records], &context, now));
                 site.has_passed_faults = true;
             }
         }
+    }
+
+    pub fn doubts_mut(&mut self, index: AgentNo) -> &mut Doubts {
+        &mut self.sites[index].doubts
+    }
+
+    /// Settles the doubts of an agent that has delivered its records. Returns whether there is a new
+    /// verdict.
+    pub fn settle_doubts(
+        &mut self,
+        agents: &[LiveAgent],
+        rows: &Rows,
+        index: AgentNo,
+        compare: fn(&SitesView<'_>, AgentNo, DoubtedPeriod) -> Comparison,
+        now: Wall,
+    ) -> bool {
+        let agent = &agents[index.0];
+        let site = &mut self.sites[index];
+        let is_current = agent.awaited_record.is_none()
+            && agent.connected_link().is_none_or(|link| has_caught_up(agent, link, now));
+        if !is_current {
+            return false;
+        }
+        let mut has_changed = false;
+        for period in site.doubts.take_due(site.records.doubts(), now) {
+            let comparison = compare(&self.view(agents, rows), index, period);
+            has_changed |= self.sites[index].doubts.settle(&period, &comparison, now);
+        }
+        if has_changed {
+            self.mark_dirty(index);
+        }
+        has_changed
+    }
+
+    /// Returns since when an agent has been without its network, in the form of [`LinkState::offline`].
+    /// A doubt counts once it is confirmed, and changes nothing while it is pending.
+    pub fn reported_offline(&self, agent: &LiveAgent, index: AgentNo) -> Option<Wall> {
+        let link = agent.link.as_ref()?;
+        let doubt = link.path.and_then(|path| path.doubt);
+        let Some(doubt) = doubt.filter(|_| link.offline.is_none_or(|at| at == Wall(0))) else {
+            return link.offline;
+        };
+        let site = &self.sites[index];
+        let period = site.records.doubts().find(|period| period.started_at(doubt.since))?;
+        if period.verdict(&site.doubts.verdicts)? { Some(period.span.from) } else { Some(Wall(0)) }
     }
 
     /// Rebuilds a site's timeline if it has new input.
@@ -189,6 +242,9 @@ impl Sites {
         let site = &mut self.sites[index];
         site.records.apply(epoch, record, at);
         site.records.keep_latest(RECENT_MAX);
+        if let Body::Path { .. } = record.body {
+            site.doubts.review_now();
+        }
         if !matches!(record.body, Body::Result(_)) {
             site.built_at = None;
         }
@@ -240,7 +296,7 @@ impl Sites {
         let link = agent.connected_link().filter(|link| has_caught_up(agent, link, now))?;
         // The agent's latest results can be newer than the end of its backlog. Until the records
         // reach them, the rows show provisional timelines, in which the whole disconnection is a gap.
-        if agent.awaited_record.is_some() {
+        if agent.awaited_record.is_some() || self.sites[index].doubts.is_pending() {
             return None;
         }
         let span = Span { from, until: link.since };
@@ -272,13 +328,40 @@ impl Sites {
 /// The sites, together with the other evidence that is needed to explain their outages.
 pub(super) struct SitesView<'a> {
     sites: &'a Sites,
-    agents: &'a [LiveAgent],
-    rows: &'a Rows,
+    pub agents: &'a [LiveAgent],
+    pub rows: &'a Rows,
 }
 
 impl SitesView<'_> {
     fn site(&self, index: AgentNo) -> &LiveSite {
         &self.sites.sites[index]
+    }
+
+    /// Returns since when the manager has been running without a pause.
+    pub fn running_since(&self) -> Wall {
+        self.sites.started_at.max(self.sites.woke_at)
+    }
+
+    /// Returns whether `ip` belongs to the manager's host, or to a LAN of its `built_in` agent.
+    pub fn is_at_home(&self, ip: IpAddr, built_in: Option<AgentNo>) -> bool {
+        let lans = built_in.and_then(|agent| self.site(agent).records.line.lans(ONGOING));
+        matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
+            || listen::is_local_address(ip)
+    }
+
+    /// Returns whether an agent's records show that it had lost its network at some time in `span`, or
+    /// suggest it. Mere presumption doesn't count if the agent `was_in_contact` with another place.
+    pub fn was_cut_off(&self, index: AgentNo, span: Span, was_in_contact: bool) -> bool {
+        let site = self.site(index);
+        let has_fault = site.timeline.outages_within(span).iter().any(|outage| {
+            matches!(outage.evidence, Some(PathEvidence::Gateway | PathEvidence::Provider))
+                || (outage.evidence.is_some() && !was_in_contact)
+        });
+        has_fault
+            || site.records.doubts().any(|DoubtedPeriod { doubt, span: doubted, .. }| {
+                let is_wide = doubt.evidence.is_some() || doubt.networks > 1;
+                doubted.overlap(span).is_some() && (doubt.manager || (is_wide && !was_in_contact))
+            })
     }
 
     /// Returns whether to delay announcing an agent's reconnection until the cause of its
@@ -325,6 +408,11 @@ impl SitesView<'_> {
             span,
             site: self.site_timeline(index, now),
             rows: rows.collect(),
+            has_doubt: self.site(index).records.doubts().any(|period| {
+                period.doubt.manager
+                    && period.doubt.family == Family::Any
+                    && period.span.overlap(span).is_some()
+            }),
             has_routers: path.is_some_and(|path| !path.guessing),
             is_outside: agent.origin().is_some_and(Origin::is_outside),
             woke_at: self.sites.woke_at,
@@ -343,7 +431,7 @@ impl SitesView<'_> {
         let mut context = SiteContext {
             absences: self.site(index).absences.clone(),
             main_line: agent.main_line.clone(),
-            ..SiteContext::default()
+            ..self.site(index).doubts.context(false)
         };
         if let Some((from, link)) = self.site(index).lost_at.zip(agent.connected_link()) {
             let span = Span { from, until: link.since };
@@ -370,14 +458,17 @@ fn has_caught_up(agent: &LiveAgent, link: &LinkState, now: Wall) -> bool {
 /// is one.
 pub(in crate::manager::board) fn describe_path_fault(agent: &LiveAgent) -> Option<String> {
     let path = agent.link.as_ref()?.path?;
-    let (part, fault) = match (path.lan, path.line) {
-        (Some(fault), _) => ("LAN", fault),
-        (None, fault) => ("line", fault?),
+    let doubted =
+        path.doubt.map(|doubt| (doubt.family, doubt.evidence.unwrap_or(PathEvidence::Networks)));
+    let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));
+    let (family, evidence) =
+        measured.or(doubted).filter(|(_, seen)| *seen != PathEvidence::Guess)?;
+    let part = match family {
+        _ if path.lan.is_some() => "LAN".to_string(),
+        Family::Any => "line".to_string(),
+        family => format!("IPv{family}"),
     };
-    if fault.evidence == PathEvidence::Guess {
-        return None;
-    }
-    Some(format!("its {part} is down ({})", describe_evidence(fault.evidence)))
+    Some(format!("its {part} is down ({})", describe_evidence(evidence)))
 }
 
 /// Describes each distinct cause among `outages`, in the order in which they first occurred.

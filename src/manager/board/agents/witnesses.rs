@@ -1,11 +1,24 @@
-//! Collects what agents at other locations see of the targets that one agent has lost, so that its
-//! [guess](crate::manager::evaluate::site::Guess) about its line can be reviewed.
+//! Collects what other places saw of the targets that an agent has lost, for the
+//! [`Comparison`] that settles its doubt.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
 
 use super::live_agent::LiveAgent;
-use crate::manager::board::rows::{LiveRow, Rows};
-use crate::manager::evaluate::layout::AgentNo;
-use crate::manager::evaluate::site::Witness;
-use crate::model::Wall;
+use super::site::SitesView;
+use crate::base::units::{AddressScope, Family};
+use crate::manager::board::rows::LiveRow;
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::manager::evaluate::site::{
+    Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, Testimony,
+};
+use crate::model::config::BUILT_IN;
+use crate::model::maintenance::Span;
+use crate::model::{Doubt, PathEvidence, Wall};
+
+/// How long before a doubt a target may seem to have stopped, because clocks differ.
+const START_TOLERANCE: Duration = Duration::from_secs(3);
 
 /// Returns the agents that are connected, and at a different location than `agent`.
 pub(super) fn candidates(agents: &[LiveAgent], agent: &LiveAgent) -> impl Iterator<Item = AgentNo> {
@@ -15,28 +28,172 @@ pub(super) fn candidates(agents: &[LiveAgent], agent: &LiveAgent) -> impl Iterat
     })
 }
 
-/// Returns how each candidate has fared since `since` with the targets that agent `index` has lost.
-pub(super) fn collect(
-    agents: &[LiveAgent],
-    rows: &Rows,
-    index: AgentNo,
-    since: Wall,
-) -> Vec<Witness> {
-    let mut witnesses = vec![Witness::default(); agents.len()];
-    for own_row in rows.of_agent(index).filter(|row| is_lost(&rows[*row])) {
-        let others = rows.layout().rows_of(rows.layout().target_of(own_row));
-        for other in others.filter(|other| rows[*other].last_seen >= Some(since)) {
-            let witness = &mut witnesses[rows.layout().agents[other]];
-            if is_lost(&rows[other]) {
-                witness.failing += 1;
-            } else {
-                witness.reached += 1;
-            }
-        }
-    }
-    candidates(agents, &agents[index.0]).map(|other| witnesses[other]).collect()
+/// Collects the evidence from other places about a doubt of `agent`.
+pub(super) fn compare(view: &SitesView<'_>, agent: AgentNo, period: DoubtedPeriod) -> Comparison {
+    let mut others = AgentNo::all(view.agents).filter(|other| *other != agent);
+    let built_in = others.find(|other| view.agents[other.0].name.as_str() == BUILT_IN);
+    Inquiry { view, agent, period, built_in }.compare()
 }
 
-fn is_lost(row: &LiveRow) -> bool {
-    !row.is_stale && row.is_unresponsive()
+/// Returns whether other places disprove what an agent before 0.5 has guessed at `since`.
+pub(super) fn disproves_guess(view: &SitesView<'_>, agent: AgentNo, since: Wall) -> bool {
+    let evidence = Some(PathEvidence::Guess);
+    let doubt = Doubt { since, family: Family::Any, networks: 0, manager: false, evidence };
+    let span = Span { from: since, until: ONGOING };
+    !compare(view, agent, DoubtedPeriod { doubt, span, recorded_at: since }).blames_line()
+}
+
+/// One doubt of one agent, and the places that may have something to say about it.
+struct Inquiry<'a> {
+    view: &'a SitesView<'a>,
+    agent: AgentNo,
+    period: DoubtedPeriod,
+    /// The manager's built-in agent, unless that is the one in doubt.
+    built_in: Option<AgentNo>,
+}
+
+impl Inquiry<'_> {
+    fn compare(&self) -> Comparison {
+        let SitesView { agents, rows, .. } = *self.view;
+        let manager = self.presence();
+        let mut lost = Vec::new();
+        for row in rows.of_agent(self.agent) {
+            let Some(ip) = public_address(&rows[row]).filter(|ip| self.is_lost(row, *ip)) else {
+                continue;
+            };
+            let mut target =
+                LostTarget { ip, testimony: Testimony::Absent, is_at_home: self.is_at_home(ip) };
+            for other in rows.layout().rows_of(rows.layout().target_of(row)) {
+                let witness = rows.layout().agents[other];
+                if target.testimony == Testimony::Reached
+                    || !agents[self.agent.0].is_apart_from(&agents[witness.0])
+                {
+                    continue;
+                }
+                let testimony = self.testimony(other, manager);
+                if self.had_line(witness) {
+                    target.testimony = target.testimony.max(testimony);
+                } else {
+                    // What the manager reaches without its line is at its place.
+                    target.is_at_home |=
+                        Some(witness) == self.built_in && testimony == Testimony::Reached;
+                }
+            }
+            lost.push(target);
+        }
+        let origin = agents[self.agent.0].origin();
+        let manager_ip = origin.map_or(Ipv4Addr::UNSPECIFIED.into(), |origin| origin.manager());
+        Comparison { doubt: self.period.doubt, lost, manager, manager_ip }
+    }
+
+    /// Returns whether the agent's target in `row`, whose address is `ip`, stopped with the doubt.
+    fn is_lost(&self, row: RowNo, ip: IpAddr) -> bool {
+        let span = self.period.span;
+        let from = span.from.before(START_TOLERANCE);
+        let timeline = &self.view.rows.timelines().measured[row];
+        let has_stopped = if span.until == ONGOING {
+            self.view.rows[row].last_success_at < Some(self.period.recorded_at)
+        } else {
+            timeline.outages().iter().any(|outage| outage.overlap(span).is_some())
+        };
+        self.period.doubt.family.includes(ip)
+            && has_stopped
+            && timeline.at(from) != Some(State::Down)
+    }
+
+    /// Returns what the agent of `row` saw of its target, whether or not it is a witness.
+    fn testimony(&self, row: RowNo, manager: Presence) -> Testimony {
+        let SitesView { agents, rows, .. } = *self.view;
+        let DoubtedPeriod { doubt, span, recorded_at } = self.period;
+        let live = &rows[row];
+        let agent = &agents[rows.layout().agents[row].0];
+        // If only targets were lost, they may have failed too briefly for a witness to see them down.
+        let rules = rows.rules(rows.layout().target_of(row));
+        let noticed_within =
+            if doubt.manager { Duration::ZERO } else { rules.interval * rules.down_after };
+        let until = recorded_at.max(span.from.after(noticed_within));
+        let asked = Span { from: recorded_at, until: until.min(span.until).offset_by(1) };
+
+        let timeline = &rows.timelines().measured[row];
+        let states = || timeline.periods().filter(|(period, _)| period.overlap(asked).is_some());
+        let is_failing = span.until == ONGOING
+            && live.last_seen >= Some(span.from)
+            && live.last_success_at < Some(span.from)
+            && live.is_unresponsive();
+        // The doubting agent still reached the target then, so this failure is the witness's own.
+        let was_down =
+            timeline.at(span.from.before(rules.interval + START_TOLERANCE)) == Some(State::Down);
+        if agent.awaited_record.is_some() {
+            Testimony::Awaited
+        } else if was_down && live.last_success_at < Some(span.from) {
+            Testimony::Absent
+        } else if is_failing || states().any(|(_, state)| state == State::Down) {
+            Testimony::Failed
+        } else if until > span.until || live.is_paused() {
+            Testimony::Absent
+        } else if live.last_success_at < Some(until) {
+            // After an absence of the manager, the agent may be about to deliver its backlog.
+            let may_deliver = agent.connected_link().is_some() || manager != Presence::Present;
+            if may_deliver { Testimony::Awaited } else { Testimony::Absent }
+        } else if timeline.at(recorded_at).is_some()
+            && states().all(|(_, state)| state.is_responding() == Some(true))
+        {
+            Testimony::Reached
+        } else {
+            Testimony::Absent
+        }
+    }
+
+    /// Returns whether nothing suggests that the line of `witness` failed at the same time. Sites that
+    /// only doubt their targets, and stay in contact with each other, do testify for each other.
+    fn had_line(&self, witness: AgentNo) -> bool {
+        let span = Span { until: self.period.recorded_at.offset_by(1), ..self.period.span };
+        let remote = if Some(witness) == self.built_in { self.agent } else { witness };
+        let was_in_contact = self.stayed_connected(remote);
+        !self.view.was_cut_off(witness, span, was_in_contact)
+    }
+
+    fn stayed_connected(&self, agent: AgentNo) -> bool {
+        self.view.agents[agent.0].connected_link().is_some_and(|link| {
+            link.since <= self.period.span.from
+                && link.last_seen.is_none_or(|at| at >= self.period.recorded_at)
+        })
+    }
+
+    fn presence(&self) -> Presence {
+        let SitesView { agents, rows, .. } = *self.view;
+        let is_apart = |agent: &AgentNo| {
+            let origin = agents[agent.0].origin();
+            origin.is_some_and(|origin| origin.is_apart_from_manager())
+        };
+        if AgentNo::all(agents).filter(is_apart).any(|agent| self.stayed_connected(agent)) {
+            return Presence::Present;
+        }
+        if let Some(built_in) = self.built_in {
+            if !self.had_line(built_in) {
+                return Presence::Away;
+            }
+            let has_crossed_line = rows.of_agent(built_in).any(|row| {
+                public_address(&rows[row]).is_some_and(|ip| !self.is_at_home(ip))
+                    && self.testimony(row, Presence::Unknown) == Testimony::Reached
+            });
+            if has_crossed_line {
+                return Presence::Present;
+            }
+        }
+        if self.view.running_since() > self.period.span.from {
+            Presence::Away
+        } else {
+            Presence::Unknown
+        }
+    }
+
+    fn is_at_home(&self, ip: IpAddr) -> bool {
+        self.view.is_at_home(ip, self.built_in)
+    }
+}
+
+/// Returns the address of a row's target, if that is known to be public.
+fn public_address(row: &LiveRow) -> Option<IpAddr> {
+    row.address().filter(|_| row.scope() == Some(AddressScope::Public))
 }

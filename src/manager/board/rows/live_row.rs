@@ -335,8 +335,12 @@ impl LiveRow {
     /// Returns the scope (such as private or public) of the target's address, or `None` if its host
     /// name has not been resolved yet.
     pub fn scope(&self) -> Option<AddressScope> {
-        let address = self.target.address.literal().map(|addr| addr.ip()).or(self.resolved)?;
-        Some(AddressScope::classify(address, |_| false))
+        Some(AddressScope::classify(self.address()?, |_| false))
+    }
+
+    /// Returns the address at which the agent last probed the target, if that is known.
+    pub(crate) fn address(&self) -> Option<IpAddr> {
+        self.target.address.literal().map(|addr| addr.ip()).or(self.resolved)
     }
 
     /// Returns whether the latest probe succeeded.

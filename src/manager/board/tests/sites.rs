@@ -1,13 +1,15 @@
 //! Tests what is announced about a site's outages, and which targets are ambiguous between networks.
 
 use super::*;
+use crate::base::units::Family;
+use crate::manager::evaluate::site::Verdict;
 use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;
-use crate::model::{Id, PathEvidence, PathFault, PathState};
+use crate::model::{Doubt, Id, PathEvidence, PathFault, PathState};
 
 const MANAGER: &str = "192.168.1.5";
 const GUESSING: Option<PathState> =
-    Some(PathState { lan: None, line: None, guessing: true, overruled: false });
+    Some(PathState { lan: None, line: None, guessing: true, overruled: false, doubt: None });
 
 fn origin(agent: &str) -> Origin {
     Origin::new(agent.parse().unwrap(), MANAGER.parse().unwrap(), None)
@@ -347,4 +349,62 @@ fn a_guess_that_nobody_overrules_is_announced() {
         });
         assert_eq!(first, Some(announced_at), "{address}");
     }
+}
+
+/// Returns a board on which agent `a` has doubted its line since second 40, and has failed to reach its
+/// two targets from then on. `rows` are the results of agent `b` at `address`, from second 10 on.
+fn doubting_agent(address: &str, rows: &str, manager: bool, family: Family) -> Play {
+    let mut play = Play::new(&["a", "b"], &["crm", "www"], MAJORITY)
+        .at_addresses(&["192.0.2.1", "198.18.0.1"]);
+    play.locate("a", "10.1.0.2");
+    play.locate("b", address);
+    let networks = 2 + u64::from(manager);
+    let doubt = Some(Doubt { since: at(40), family, networks, manager, evidence: None });
+    let path = PathState { doubt, ..PathState::default() };
+    for (second, elsewhere) in (10..).step_by(10).zip(rows.split(' ')) {
+        play.rows(second, "b", elsewhere);
+        if second == 40 {
+            play.deliver(E, second, path_record(path), second);
+            play.change_link("a", second, |link| {
+                (link.offline, link.path) = (Some(Wall(0)), Some(path))
+            });
+        }
+        play.rows(second, "a", if second < 40 { "++" } else { "xx" });
+    }
+    play
+}
+
+#[test]
+fn a_doubt_is_the_sites_outage_only_if_another_place_reaches_the_targets() {
+    let reached = "++ ++ ++ ++ ++ ++ ++ ++ ++ ++ ++";
+    let failed = "++ ++ ++ xx xx xx xx xx xx xx xx";
+    for (what, address, rows, manager, is_line) in [
+        ("the manager is lost too", "10.2.0.2", reached, true, true),
+        ("the manager's port stays open", "10.2.0.2", reached, false, true),
+        ("they share a LAN", "10.1.0.3", reached, true, false),
+        ("the targets are down", "10.2.0.2", failed, false, false),
+    ] {
+        let mut play = doubting_agent(address, rows, manager, Family::Any);
+        let verdicts = play.board.take_changed_verdicts(&name("a"));
+        assert_eq!(verdicts, Some(vec![Verdict { since: at(40), line: is_line }]), "{what}");
+        let snapshot = play.board.snapshot(at(110));
+        assert_eq!(snapshot.agents[0].uplink_down, is_line.then_some(at(40)), "{what}");
+        let seen = snapshot.rows.iter().filter(|row| row.agent == name("a")).map(|row| row.state);
+        let expected = if is_line { State::Unknown } else { State::Down };
+        assert_eq!(seen.collect::<Vec<_>>(), [expected; 2], "{what}");
+    }
+}
+
+#[test]
+fn a_dead_family_is_named_and_excuses_only_its_own_addresses() {
+    let rows = "++ ++ ++ ++ ++ ++ ++ ++ ++ ++ ++";
+    let mut play = doubting_agent("10.2.0.2", rows, false, Family::V4);
+    let events = play.about_agent();
+    assert!(events.last().unwrap().contains("its IPv4 is down"), "{events:?}");
+
+    let mut play = doubting_agent("10.2.0.2", rows, false, Family::V6);
+    play.board.restore_verdicts(&name("a"), &[Verdict { since: at(40), line: true }]);
+    play.settle(111);
+    let snapshot = play.board.snapshot(at(111));
+    assert_eq!(snapshot.rows.iter().filter(|row| row.state == State::Down).count(), 2);
 }

@@ -13,12 +13,19 @@ impl Link {
         lock(&self.inner).state.site_context(now)
     }
 
-    /// Updates the list of the agent's disconnections ("absences") in its persistent state. Returns
-    /// whether that state should be saved now.
+    /// Updates the agent's disconnections ("absences") and the verdicts on its doubts in its persistent
+    /// state. Returns whether that state should be saved now.
     pub(crate) fn update_absences(&self) -> bool {
         let now = self.manager.now();
-        let unexplained = self.manager.board().take_unexplained_absence(&self.name);
+        let mut board = self.manager.board();
+        let unexplained = board.take_unexplained_absence(&self.name);
+        let verdicts = board.take_changed_verdicts(&self.name);
+        drop(board);
         let inner = &mut *lock(&self.inner);
+        if let Some(verdicts) = verdicts {
+            inner.state.verdicts = verdicts;
+            inner.has_unsaved_absence = true;
+        }
         if let Some(span) = unexplained {
             inner.state.mark_unexplained(span);
             inner.has_unsaved_absence = true;

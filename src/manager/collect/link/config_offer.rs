@@ -83,7 +83,8 @@ impl Link {
         let Some(line) = &status.line else { return };
         let mut inner = lock(&self.inner);
         let public = inner.shown.origin.and_then(|origin| origin.public_address());
-        let settings = LineSettings { threshold: inner.loss_threshold, public };
+        let settings =
+            LineSettings { threshold: inner.loss_threshold, public, settles_doubts: true };
         let revision = status.revision.as_ref();
         let is_owner = revision.is_none_or(|revision| revision.owner == self.manager.identity.id);
         if is_owner && !inner.reads_only && settings != line.settings() {

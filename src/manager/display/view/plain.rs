@@ -32,6 +32,7 @@ pub fn tables(
     let tables = [
         targets_table(snapshot, &healthy, width),
         agents_table(snapshot, |_| true),
+        unmonitored_note(snapshot),
         guessing_note(snapshot),
         receivers_table(receivers, snapshot.now),
         exports_table(exports, snapshot.now),
@@ -61,6 +62,7 @@ pub(crate) fn short_tables(
     let tables = [
         sites_table(snapshot, fleet),
         agents_table(snapshot, |agent| !agent.is_connected() || agent.needs_attention()),
+        unmonitored_note(snapshot),
         guessing_note(snapshot),
         receivers_table(&receivers, snapshot.now),
         exports_table(&exports, snapshot.now),
@@ -112,10 +114,26 @@ fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -
     following_table(["AGENT", "SEEN", "REVISION", "STATE"], rows)
 }
 
+/// Returns a note about the sites whose line isn't monitored, with the remedy.
+fn unmonitored_note(snapshot: &Snapshot) -> String {
+    let unmonitored = snapshot.agents.iter().filter(|agent| agent.is_line_unmonitored);
+    let names: Vec<&str> = unmonitored.map(|agent| agent.name.as_str()).collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!(
+        "The line is not monitored at: {}\n\
+         Give each a target with a public address, such as a website.\n",
+        text::format_list(&names, GUESSING_NAMES_MAX)
+    )
+}
+
 /// Returns a note about the agents that have no reliable way to test their own network connection,
 /// with advice on how to configure one.
 fn guessing_note(snapshot: &Snapshot) -> String {
-    let guessing = snapshot.agents.iter().filter(|agent| agent.is_guessing);
+    // An agent without a public address has no routers to look for.
+    let guessing =
+        snapshot.agents.iter().filter(|agent| agent.is_guessing && !agent.is_line_unmonitored);
     let names: Vec<&str> = guessing.map(|agent| agent.name.as_str()).collect();
     let Some(first) = names.first() else { return String::new() };
     format!(

@@ -21,6 +21,8 @@ pub(crate) struct Disconnection<'a> {
     /// The timeline of the agent's site.
     pub site: SiteTimeline,
     pub rows: Vec<RowHistory<'a>>,
+    /// Whether the agent lost its far ends at the time, so that its line did not provably work.
+    pub has_doubt: bool,
     /// Whether the agent has a router to ping.
     pub has_routers: bool,
     /// Whether the agent connects from outside the manager's network.
@@ -82,6 +84,9 @@ impl Disconnection<'_> {
 
     /// Returns whether the line worked throughout, given that the agent recorded no outage.
     fn had_working_line(&self) -> bool {
+        if self.has_doubt {
+            return false;
+        }
         let mut public_rows = self.rows.iter().filter(|row| row.is_public).peekable();
         // With a router to ping and a public peer, the agent would have detected an outage.
         if self.has_routers && (self.is_outside || public_rows.peek().is_some()) {

@@ -1,19 +1,14 @@
-//! Corrects agents that wrongly conclude that their internet connection is down.
+//! Corrects agents before 0.5, which excuse failures on a mere guess.
 //!
-//! An agent that has no gateway or ISP router to ping assumes that its connection is down when
-//! several addresses stop responding together. If an agent at another location sees the same
-//! targets fail while both agents stay connected to the manager, the targets are at fault instead.
-//! The manager then tells the agent to retract its conclusion. Results that the agent has already
-//! recorded are left unchanged, so a stored result never has to be reinterpreted.
+//! Without a router to ping, such an agent assumes that its line is down when several addresses stop
+//! responding together. If the [comparison](super::comparison) with other places disproves that, the
+//! manager tells the agent to retract its conclusion. Results that the agent has already recorded are
+//! left unchanged.
 
 use std::time::Duration;
 
 use crate::model::{PathEvidence, PathState, Wall};
 
-/// Minimum number of targets that two agents at different locations must both fail to reach. Below
-/// this number, the failures are not taken as evidence that the targets, rather than an agent's
-/// internet connection, are at fault.
-const SHARED_MIN: usize = 2;
 /// How often to compare an agent's suspected internet outage with the results of other agents,
 /// which may disprove it.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,15 +28,6 @@ pub(crate) struct Guess {
     reported_at: Wall,
     review_at: Wall,
     is_overruled: bool,
-}
-
-/// How a connected agent at another location fares with the targets that fail for the guessing
-/// agent. Only results from after the start of the suspected outage count, because they prove that
-/// this agent has stayed connected.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Witness {
-    pub failing: usize,
-    pub reached: usize,
 }
 
 /// Returns whether `path` has an outage of the line that is only a guess.
@@ -71,15 +57,13 @@ impl Guess {
     }
 
     /// Reviews the guess if that is due, and returns whether to tell the agent now that it is wrong.
-    /// `witnesses` collects the evidence since a given time.
-    pub fn review(&mut self, witnesses: impl FnOnce(Wall) -> Vec<Witness>, now: Wall) -> bool {
+    /// `is_wrong` compares the places, for a guess that began at a given time.
+    pub fn review(&mut self, is_wrong: impl FnOnce(Wall) -> bool, now: Wall) -> bool {
         // A review that is more than `REPEAT_INTERVAL` away means that the clock was set back.
         if now < self.review_at && self.review_at.since(now) <= REPEAT_INTERVAL {
             return false;
         }
-        self.is_overruled = witnesses(self.since)
-            .iter()
-            .any(|witness| witness.failing >= SHARED_MIN && witness.failing > witness.reached);
+        self.is_overruled = is_wrong(self.since);
         self.review_at =
             now.after(if self.is_overruled { REPEAT_INTERVAL } else { REVIEW_INTERVAL });
         self.is_overruled

@@ -11,16 +11,20 @@ use std::time::Duration;
 use super::ONGOING;
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
-use crate::base::units::Cidr;
+use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::timeline::keep_latest;
-use crate::model::line::{Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
+use crate::model::line::{
+    Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus, LossPlace,
+};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 use crate::model::{Versioned, Wall, millis};
 
 /// The period that the current quality covers.
 const RECENT: Duration = Duration::from_secs(300);
+/// An agent reports that the loss of a degraded line has stopped once there has been none for this long.
+const CALM: Duration = Duration::from_secs(60);
 /// Maximum number of records kept for the current quality.
 const RECENT_MAX: usize = 64;
 /// How long a restarted agent may need to confirm that the line is still degraded.
@@ -51,6 +55,14 @@ pub(crate) struct CurrentLine {
     pub since: Option<Wall>,
     /// The quality of the last few minutes, which is empty while the agent is disconnected.
     pub quality: QualitySummary,
+    /// The same for the path to a manager at a private address, if nothing else can be measured.
+    pub manager_path: QualitySummary,
+    /// Where packets are lost, while the line is degraded.
+    pub place: LossPlace,
+    /// Whether the loss has stopped, although the line is still degraded.
+    pub is_recovering: bool,
+    /// The IP family that has failed while the other works.
+    pub dead_family: Option<Family>,
     /// The last known addresses, even if the agent is disconnected.
     pub provider: Option<IpAddr>,
     pub public_address: Option<IpAddr>,
@@ -115,6 +127,8 @@ impl CurrentLine {
     ) -> CurrentLine {
         let status = link.status.filter(|_| link.is_connected);
         let unfinished = status.and_then(|status| status.quality);
+        // The path to a private address need not cross the line.
+        let is_private = unfinished.is_some_and(|quality| quality.private);
         let recorded = records.degraded(now).pop().filter(|span| span.until == ONGOING);
         let degraded_since =
             recorded.map(|span| span.from).or(unfinished.and_then(|quality| quality.degraded));
@@ -123,6 +137,7 @@ impl CurrentLine {
             Some(since) => (LineState::Down, Some(since)),
             None if unfinished.is_none() => (LineState::Unknown, None),
             None if degraded_since.is_some() => (LineState::Degraded, degraded_since),
+            None if is_private => (LineState::Unknown, None),
             None => (LineState::Up, None),
         };
 
@@ -130,18 +145,24 @@ impl CurrentLine {
         let addresses = link.status.map(|status| status.addresses).or(recorded);
         let addresses =
             addresses.unwrap_or(LineAddresses { public: link.origin, ..LineAddresses::default() });
+        let measured = unfinished.map(|unfinished| records.current_quality(unfinished, now));
+        let measured = measured.unwrap_or_default();
+        let is_line = !is_private || state == LineState::Degraded;
+        let degraded = unfinished.filter(|quality| quality.degraded.is_some());
+        let recorded_place = records.losses.last().map(|loss| loss.place).unwrap_or_default();
         CurrentLine {
             state,
             since,
-            quality: match unfinished {
-                Some(_) => records.current_quality(unfinished, now),
-                None => QualitySummary::default(),
-            },
+            quality: if is_line { measured } else { QualitySummary::default() },
+            manager_path: if is_line { QualitySummary::default() } else { measured },
+            place: degraded.map_or(recorded_place, |quality| quality.place),
+            is_recovering: degraded.is_some_and(|quality| quality.recovering),
+            dead_family: status.and_then(|status| status.dead_family),
             provider: addresses.provider,
             public_address: addresses.public,
             is_backup: is_backup(main_line, &addresses),
             needs_public_target: status.is_some()
-                && unfinished.is_none()
+                && (unfinished.is_none() || is_private)
                 && link.offline_since.is_none(),
             cannot_trace: status.is_some_and(|status| status.cannot_trace),
             is_manager_offline: link.is_manager_offline,
@@ -272,12 +293,13 @@ pub(crate) fn describe_trace(hops: &[Hop]) -> Option<String> {
 pub(crate) struct PeriodLoss {
     pub from: Wall,
     pub until: Wall,
+    pub place: LossPlace,
     /// The measured time, and that time multiplied by the share of lost packets.
     measured_ms: u64,
     lost_ms: u64,
 }
 
-object_fields!(PeriodLoss: from, until, measured_ms, lost_ms);
+object_fields!(PeriodLoss: from, until, place or LossPlace::Line, measured_ms, lost_ms);
 
 impl PeriodLoss {
     pub fn span(&self) -> Span {
@@ -362,7 +384,7 @@ impl LineRecords {
                     from = from.max(at.before(Duration::from_millis(quality.ms)));
                 }
                 let earliest = self.degraded.last().map_or(from, |last| last.until.offset_by(1));
-                self.begin_degraded(from.min(at).max(earliest));
+                self.begin_degraded(from.min(at).max(earliest), quality.place);
                 self.restarted_at = None;
             }
             Some(_) => self.restarted_at = None,
@@ -418,9 +440,9 @@ impl LineRecords {
     }
 
     /// Starts a degraded period. Its loss includes the records from before it was detected.
-    fn begin_degraded(&mut self, from: Wall) {
+    fn begin_degraded(&mut self, from: Wall, place: LossPlace) {
         self.degraded.push(Span { from, until: ONGOING });
-        let mut loss = PeriodLoss { from, until: from, measured_ms: 0, lost_ms: 0 };
+        let mut loss = PeriodLoss { from, until: from, place, measured_ms: 0, lost_ms: 0 };
         for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
             loss.add(quality, *at);
         }
@@ -445,19 +467,22 @@ impl LineRecords {
     }
 
     /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
-    /// is degraded, the loss is the one for which it is, also during the wait for its recovery.
-    fn current_quality(&self, unfinished: Option<LineQuality>, now: Wall) -> QualitySummary {
-        let degraded_since = self.degraded_since().or(unfinished.and_then(|last| last.degraded));
-        let from = now.before(RECENT).max(degraded_since.unwrap_or_default());
+    /// is degraded, the loss is the one for which it is, until that loss has stopped.
+    fn current_quality(&self, unfinished: LineQuality, now: Wall) -> QualitySummary {
+        let degraded_since = self.degraded_since().or(unfinished.degraded);
+        let length = if unfinished.recovering { CALM } else { RECENT };
+        let from = now.before(length).max(degraded_since.unwrap_or_default());
         let mut summary = QualitySummary::default();
         for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
-            summary.add(&part_after(quality, *at, from));
+            // The losses of a record that reaches back before the calm came before it.
+            let lost = if unfinished.recovering { 0 } else { quality.lost };
+            summary.add(&LineQuality { lost, ..part_after(quality, *at, from) });
         }
-        if let Some(quality) = &unfinished {
-            summary.add(quality);
-        }
-        let latest = unfinished.iter().chain(self.recent.back().map(|(_, quality)| quality));
-        if let Some(per_mille) = latest.filter_map(|quality| quality.degraded_per_mille).next() {
+        summary.add(&unfinished);
+        let latest =
+            [&unfinished].into_iter().chain(self.recent.back().map(|(_, quality)| quality));
+        let per_mille = latest.filter_map(|quality| quality.degraded_per_mille).next();
+        if let Some(per_mille) = per_mille.filter(|_| !unfinished.recovering) {
             summary.confirmed = Ratio(per_mille, 1000);
         }
         summary
@@ -641,7 +666,10 @@ mod tests {
         let lossy = LineQuality { degraded, ..quality(10, 3) };
         records.apply(&LineEvidence::Quality(lossy), minute(2), 0);
         assert_eq!(records.losses[0].loss().hundredths(), Some(2_970));
-        assert_eq!(records.current_quality(None, minute(2)).loss().hundredths(), Some(2_970));
+        assert_eq!(
+            records.current_quality(LineQuality::default(), minute(2)).loss().hundredths(),
+            Some(2_970)
+        );
     }
 
     #[test]
@@ -661,7 +689,7 @@ mod tests {
         for (number, lost) in [(1, 10), (9, 0)] {
             records.apply(&LineEvidence::Quality(quality(10, lost)), minute(number), 0);
         }
-        let summary = records.current_quality(Some(quality(10, 2)), minute(10));
+        let summary = records.current_quality(quality(10, 2), minute(10));
         assert_eq!(summary.loss().hundredths(), Some(1_000));
     }
 
@@ -675,9 +703,11 @@ mod tests {
         };
         records.apply(&LineEvidence::Quality(degraded(300)), minute(2), 0);
         for (unfinished, hundredths) in [(quality(10, 0), 3_000), (degraded(280), 2_800)] {
-            let summary = records.current_quality(Some(unfinished), minute(3));
+            let summary = records.current_quality(unfinished, minute(3));
             assert_eq!(summary.loss().hundredths(), Some(hundredths));
         }
+        let stopped = LineQuality { lost: 0, recovering: true, ..degraded(280) };
+        assert_eq!(records.current_quality(stopped, minute(3)).loss().hundredths(), Some(0));
     }
 
     #[test]

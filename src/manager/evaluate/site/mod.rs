@@ -7,6 +7,7 @@
 //! | a gap between two runs of the agent, and a new boot ID | `host` |
 //! | a gap between two runs, and the same boot ID | `agent` |
 //! | the agent recorded that its LAN or line was down | `lan`, `line` |
+//! | the agent recorded a doubt, and the comparison with other places confirmed it | `line` |
 //! | all targets that test the agent's uplink were down | `line` |
 //! | a gap on a system without boot IDs, or a pause within a run | `unknown` |
 //! | the agent blamed its network for failures, but recorded no evidence | `unknown` |
@@ -27,10 +28,12 @@
 //! | [`records`] | which outages do the agent's records show? |
 //! | [`line`](mod@line) | what is the state of the line now? |
 //! | [`absence`] | was a disconnection the fault of the site or of the manager? |
-//! | [`guess`] | does another site disprove an outage that the agent has only guessed? |
+//! | [`comparison`] | was the line down when the agent lost its far ends? |
+//! | [`guess`] | when is an agent before 0.5 told that it has guessed wrong? |
 //! | [`unclassified`] | did the network cause the failures of an agent that is too old to tell? |
 
 mod absence;
+mod comparison;
 mod guess;
 mod line;
 mod records;
@@ -40,7 +43,7 @@ use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
-use crate::base::units::Cidr;
+use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::maintenance::Span;
@@ -48,7 +51,8 @@ use crate::model::stats::Spans;
 use crate::model::{PathEvidence, Versioned, Wall};
 
 pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
-pub(crate) use guess::{Guess, Witness, is_guess};
+pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
+pub(crate) use guess::{Guess, is_guess};
 pub(crate) use line::{
     Anchors, CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss, QualitySummary,
     describe_trace, offline_since, trace_during,
@@ -88,13 +92,21 @@ pub(crate) struct SiteOutage {
     pub cause: SiteCause,
     /// How the agent determined that its LAN or internet connection was down.
     pub evidence: Option<PathEvidence>,
+    /// The IP family that failed while the other worked, or `Any`.
+    pub family: Family,
 }
 
-object_fields!(SiteOutage: from, until, cause, evidence);
+object_fields!(SiteOutage: from, until, cause, evidence, family or Family::Any);
 
 impl SiteOutage {
-    fn new(span: Span, cause: SiteCause) -> SiteOutage {
-        SiteOutage { from: span.from, until: span.until, cause, evidence: None }
+    pub fn new(span: Span, cause: SiteCause) -> SiteOutage {
+        SiteOutage {
+            from: span.from,
+            until: span.until,
+            cause,
+            evidence: None,
+            family: Family::Any,
+        }
     }
 
     pub fn span(&self) -> Span {
@@ -121,10 +133,19 @@ impl SiteOutage {
             SiteCause::Line => "its line was down",
             SiteCause::Unknown => "the cause is unknown",
         };
-        match self.evidence {
-            Some(evidence) => format!("{cause} ({})", describe_evidence(evidence)),
+        match self.describe_evidence() {
+            Some(evidence) => format!("{cause} ({evidence})"),
             None => cause.to_string(),
         }
+    }
+
+    /// Describes what the agent observed, if it found its LAN or internet connection down.
+    pub fn describe_evidence(&self) -> Option<String> {
+        let observed = describe_evidence(self.evidence?);
+        Some(match self.family {
+            Family::Any => observed.to_string(),
+            family => format!("only IPv{family}: {observed}"),
+        })
     }
 }
 
@@ -158,6 +179,11 @@ pub(crate) struct Absence {
 pub(crate) struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
+    /// What the manager has decided about the agent's doubts.
+    pub verdicts: Vec<Verdict>,
+    /// Whether the line was down during a doubt that has no verdict. By default, the agent's own
+    /// evidence decides.
+    pub unsettled: Option<bool>,
     /// The time at which this information was collected, or `None` if the agent was disconnected at
     /// that time.
     pub connected_at: Option<Wall>,
@@ -220,7 +246,8 @@ impl SiteTimeline {
         // (targets that test its uplink) at the time. The anchors' results are more reliable.
         outages.retain(|outage| {
             let is_inferred =
-                matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
+                matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks))
+                    || outage.family != Family::Any;
             !is_inferred || !context.anchored.iter().any(|era| era.contains(outage.from))
         });
         for span in &context.anchors_down {
@@ -382,6 +409,8 @@ fn merge_same_cause(outages: &mut Vec<SiteOutage>) {
         if is_joined {
             previous.until = previous.until.max(next.until);
             previous.evidence = previous.evidence.or(next.evidence);
+            previous.family =
+                if previous.family == next.family { next.family } else { Family::Any };
         }
         is_joined
     });

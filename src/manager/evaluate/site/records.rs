@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use super::line::LineRecords;
 use super::{
-    ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteTimeline, subtract,
+    DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
+    SiteTimeline, subtract,
 };
 use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
 use crate::manager::evaluate::suppression::Suppression;
@@ -17,7 +18,7 @@ use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SeqSpan, SkipReason};
 use crate::model::stats::Spans;
-use crate::model::{Epoch, PathFault, PathState, Wall};
+use crate::model::{Doubt, Epoch, PathEvidence, PathFault, PathState, Wall};
 
 /// The maximum expected error of an agent's timestamps after they are corrected for clock skew.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
@@ -36,6 +37,8 @@ pub(crate) struct SiteRecords {
     /// The finished outages of the LAN and the internet connection, and the periods in which the
     /// agent's process was paused.
     outages: Vec<SiteOutage>,
+    /// The doubts that have ended.
+    doubts: Vec<DoubtedPeriod>,
     /// The periods for which the agent's records were lost.
     lost: Vec<Span>,
     /// Each run whose first records are lost, paired with the last earlier run that has records.
@@ -71,6 +74,7 @@ struct Run {
     /// The ongoing fault of the LAN, if any.
     lan: Option<SiteOutage>,
     line: Option<SiteOutage>,
+    doubt: Option<DoubtedPeriod>,
 }
 
 /// The shortest probe interval among an agent's targets, and the number of targets that use it.
@@ -172,6 +176,7 @@ impl SiteRecords {
                     self.excused.retain(|period| period.last < guess.from);
                 }
                 run.apply_path(path, at, offset_ms, &mut self.outages);
+                self.doubts.extend(run.apply_doubt(path.doubt, at, offset_ms));
             }
             Body::Skip { why: SkipReason::Stall, .. }
                 if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT =>
@@ -241,6 +246,16 @@ impl SiteRecords {
         Spans::new(pauses.map(SiteOutage::span).collect())
     }
 
+    /// Returns the agent's doubts, those that have ended first. Only its latest run can have one that
+    /// is ongoing.
+    pub fn doubts(&self) -> impl Iterator<Item = DoubtedPeriod> {
+        let unfinished = self.runs.iter().enumerate().filter_map(|(index, run)| {
+            let until = if index + 1 == self.runs.len() { ONGOING } else { run.last };
+            run.doubt.map(|period| DoubtedPeriod { span: Span { until, ..period.span }, ..period })
+        });
+        self.doubts.iter().copied().chain(unfinished)
+    }
+
     /// Returns the time of the latest record.
     pub fn recorded_until(&self) -> Wall {
         self.runs.iter().map(|run| run.last).max().unwrap_or_default()
@@ -253,6 +268,12 @@ impl SiteRecords {
             times.extend([&mut run.first, &mut run.last]);
             times.extend(run.boot.as_mut().map(|(_, booted_at)| booted_at));
             times.extend(run.lan.iter_mut().chain(&mut run.line).map(|fault| &mut fault.from));
+            if let Some(period) = &mut run.doubt {
+                times.extend([&mut period.span.from, &mut period.recorded_at]);
+            }
+        }
+        for period in &mut self.doubts {
+            times.extend([&mut period.span.from, &mut period.span.until, &mut period.recorded_at]);
         }
         for outage in &mut self.outages {
             times.extend([&mut outage.from, &mut outage.until]);
@@ -265,6 +286,7 @@ impl SiteRecords {
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.runs, limit);
         keep_latest(&mut self.outages, limit);
+        keep_latest(&mut self.doubts, limit);
         keep_latest(&mut self.lost, limit);
         keep_latest(&mut self.excused, limit);
         self.line.keep_latest(limit);
@@ -312,9 +334,28 @@ impl Run {
                 continue;
             };
             let from = since.offset_by(offset_ms).min(at);
-            let outage = SiteOutage { from, until: ONGOING, cause, evidence: Some(evidence) };
-            ongoing.get_or_insert(outage);
+            let outage = SiteOutage::new(Span { from, until: ONGOING }, cause);
+            ongoing.get_or_insert(SiteOutage { evidence: Some(evidence), ..outage });
         }
+    }
+
+    /// Updates the ongoing doubt from the one that the agent reported at `at`. Returns the previous
+    /// one if it has ended.
+    fn apply_doubt(
+        &mut self,
+        doubt: Option<Doubt>,
+        at: Wall,
+        offset_ms: i64,
+    ) -> Option<DoubtedPeriod> {
+        let is_same =
+            |known: &DoubtedPeriod| doubt.is_some_and(|doubt| known.started_at(doubt.since));
+        let ended = self.doubt.take_if(|known| !is_same(known));
+        if let Some(doubt) = doubt {
+            let span = Span { from: doubt.since.offset_by(offset_ms).min(at), until: ONGOING };
+            let known = self.doubt.get_or_insert(DoubtedPeriod { doubt, span, recorded_at: at });
+            known.doubt = doubt.starting_at(known.doubt.since);
+        }
+        ended.map(|period| DoubtedPeriod { span: Span { until: at, ..period.span }, ..period })
     }
 
     /// Estimates when this run of the agent stopped, given the `next` run. Returns `None` if the
@@ -417,6 +458,8 @@ pub(super) fn run_timeline(
     let mut unfinished = Vec::new();
     let mut outages: Vec<SiteOutage> =
         histories.iter().flat_map(|records| &records.outages).copied().collect();
+    let doubts = histories.iter().flat_map(|records| &records.doubts);
+    outages.extend(doubts.filter_map(|period| confirmed_outage(period, context)));
     for (index, (machine, run)) in runs.iter().enumerate() {
         let mut end = run.last;
         let mut fault_end = run.last;
@@ -439,7 +482,8 @@ pub(super) fn run_timeline(
         }
 
         running.extend(subtract(Span { from: run.first, until: end }, &lost));
-        for fault in run.lan.iter().chain(&run.line) {
+        let doubted = run.doubt.and_then(|period| confirmed_outage(&period, context));
+        for fault in run.lan.iter().chain(&run.line).chain(&doubted) {
             unfinished.push(SiteOutage { until: fault_end, ..*fault });
         }
     }
@@ -450,9 +494,28 @@ pub(super) fn run_timeline(
     SiteTimeline { running: Spans::new(running).into(), outages, ..SiteTimeline::default() }
 }
 
-/// Returns the outages of the LAN and the line that the agent itself has measured.
-pub(crate) fn network_faults(histories: &[&SiteRecords], now: Wall) -> NetworkFaults {
-    let outages = run_timeline(histories, &SiteContext::default(), now).outages;
+/// Returns the outage of the line that a doubt has turned out to be, if it has.
+fn confirmed_outage(period: &DoubtedPeriod, context: &SiteContext) -> Option<SiteOutage> {
+    let Doubt { family, evidence, .. } = period.doubt;
+    let is_line = period.verdict(&context.verdicts).or(context.unsettled);
+    is_line.unwrap_or(evidence.is_some()).then(|| SiteOutage {
+        evidence: evidence.or(Some(PathEvidence::Networks)),
+        family,
+        ..SiteOutage::new(period.span, SiteCause::Line)
+    })
+}
+
+/// Returns the outages of the LAN and the line that the agent has measured, or that its doubts have
+/// turned out to be. Only the verdicts in `context` matter.
+pub(crate) fn network_faults(
+    histories: &[&SiteRecords],
+    context: &SiteContext,
+    now: Wall,
+) -> NetworkFaults {
+    let SiteContext { verdicts, unsettled, .. } = context;
+    let context =
+        SiteContext { verdicts: verdicts.clone(), unsettled: *unsettled, ..SiteContext::default() };
+    let outages = run_timeline(histories, &context, now).outages;
     let periods = |cause: SiteCause| {
         let matching = outages.iter().filter(|outage| outage.cause == cause);
         Spans::new(matching.map(SiteOutage::span).collect())
@@ -470,9 +533,14 @@ pub(crate) fn network_faults(histories: &[&SiteRecords], now: Wall) -> NetworkFa
             faults.cuts.push(Cut { span, lans, is_start_hidden: !line.contains(span.from) });
         }
     }
-    for span in lan.iter() {
-        faults.lan.push(Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span });
+    let suppression =
+        |span: Span| Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span };
+    faults.lan = lan.iter().map(suppression).collect();
+    for period in histories.iter().flat_map(|records| records.doubts()) {
+        let outage = confirmed_outage(&period, &context);
+        faults.doubts.extend(outage.map(|outage| (outage.family, suppression(outage.span()))));
     }
+    faults.doubts.sort_by_key(|(_, doubt)| doubt.span.from);
     faults
 }
 

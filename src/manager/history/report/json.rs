@@ -79,7 +79,7 @@ impl Report {
         o.objects("incidents", site.incidents(self.until).iter().rev(), |o, incident| {
             let cause = match incident.kind {
                 IncidentKind::Outage(outage) => outage.cause.as_str(),
-                IncidentKind::Degraded(_) => "degraded",
+                IncidentKind::Degraded(..) => "degraded",
                 IncidentKind::Backup => "backup",
             };
             o.field("site", &site.name)

@@ -142,10 +142,9 @@ fn quality(lost: u64, degraded: Option<Wall>) -> LineEvidence {
         ms: 60 * S,
         sent: 10,
         lost,
-        unconfirmed: false,
-        degraded_per_mille: None,
         latency,
         degraded,
+        ..LineQuality::default()
     })
 }
 

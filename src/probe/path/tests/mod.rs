@@ -4,7 +4,9 @@ mod line;
 
 use std::ops::Range;
 
+use super::decision::{LineEvidence, LineVerdict, Tally, decide_line};
 use super::*;
+use crate::probe::schedule::host_no;
 use PathEvidence::{Gateway, Guess, Networks, Provider};
 
 const S: u64 = 1_000_000;
@@ -21,51 +23,75 @@ const THREE_NETWORKS: [&str; 3] = ["203.0.113.10", "192.0.2.10", "198.18.0.10"];
 const DEVICES: [&str; 3] = ["192.168.1.10", "192.168.1.11", "192.168.1.12"];
 
 #[test]
-fn the_decision_follows_its_truth_table() {
+fn the_lan_is_down_only_if_nothing_answers() {
+    use LanVerdict::{Down, Wait, Works};
     use Reference::{Answers, Awaited, Missing, Silent};
-    use Verdict::{Lan, Line, Target, Wait};
-    let three = Tally { silent: 3, awaited: 0 };
-    let two = Tally { silent: 2, awaited: 0 };
-    let two_of_three = Tally { silent: 2, awaited: 1 };
-    let three_of_four = Tally { silent: 3, awaited: 1 };
-    let one_of_two = Tally { silent: 1, awaited: 1 };
-    // The columns: the probed address, the farthest response, gateway, outer, addresses, networks.
-    for (probed, response, gateway, outer, addresses, networks, expected) in [
-        ("public", "public", Silent, Silent, three, three, Target),
-        ("private", "lan", Silent, Silent, three, three, Target),
-        ("private", "none", Silent, Silent, two, two, Lan(Gateway)),
-        ("public", "none", Silent, Silent, two, two, Lan(Gateway)),
-        ("private", "none", Silent, Silent, one_of_two, two, Wait),
-        ("private", "none", Awaited, Awaited, three, three, Wait),
-        ("public", "none", Awaited, Silent, three, three, Wait),
-        ("private", "none", Missing, Missing, three, two, Lan(Guess)),
-        ("private", "none", Missing, Missing, two, two, Target),
-        ("private", "none", Missing, Missing, two_of_three, two, Wait),
-        ("private", "none", Missing, Missing, one_of_two, two, Target),
-        ("public", "lan", Answers, Silent, two, two, Line(Provider)),
-        ("public", "lan", Awaited, Silent, two, two, Line(Gateway)),
-        ("public", "none", Missing, Silent, two, two, Line(Provider)),
-        ("public", "lan", Answers, Silent, one_of_two, two, Wait),
-        ("public", "lan", Answers, Awaited, three, three, Wait),
-        ("public", "lan", Answers, Answers, three, two, Target),
-        ("public", "lan", Answers, Answers, three, three, Line(Networks)),
-        ("public", "lan", Answers, Answers, three, two_of_three, Wait),
-        ("public", "lan", Answers, Answers, three, three_of_four, Wait),
-        ("public", "lan", Missing, Missing, three, two, Line(Guess)),
-        ("public", "lan", Missing, Missing, three_of_four, two, Wait),
-        ("public", "lan", Missing, Missing, two, two, Target),
+    for (has_answer, gateway, (lost, awaited), expected) in [
+        (true, Silent, (3, 0), Works),
+        (false, Answers, (3, 0), Works),
+        (false, Silent, (2, 0), Down(Gateway)),
+        (false, Silent, (1, 1), Wait),
+        (false, Awaited, (3, 0), Wait),
+        (false, Missing, (3, 0), Down(Guess)),
+        (false, Missing, (2, 0), Works),
+        (false, Missing, (2, 1), Wait),
+        (false, Missing, (1, 1), Works),
     ] {
-        let evidence = Evidence {
-            is_public: probed == "public",
-            has_public_answer: response == "public",
-            has_lan_answer: response != "none",
-            gateway,
-            outer,
-            addresses,
-            public_addresses: addresses,
-            public_networks: networks,
+        let evidence = LanEvidence { has_answer, gateway, addresses: Tally { lost, awaited } };
+        assert_eq!(decide_lan(&evidence), expected, "{evidence:?}");
+    }
+}
+
+#[test]
+fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
+    use LineVerdict::{AwaitsRouter, Doubt, Down, Wait, Works};
+    use Reference::{Answers, Awaited, Missing, Silent};
+    // The columns: the router, the lost networks and addresses, and what else was observed.
+    for (router, networks, addresses, observed, expected) in [
+        (Silent, 1, 1, "", Down),
+        (Silent, 1, 1, "untried", Wait),
+        (Silent, 1, 1, "refusal", Works),
+        (Awaited, 1, 1, "", AwaitsRouter),
+        (Awaited, 3, 3, "", Wait),
+        (Answers, 1, 3, "", Works),
+        (Answers, 1, 1, "untried", Wait),
+        (Answers, 1, 1, "manager-lost", Doubt(None)),
+        (Answers, 1, 1, "manager-lost refusal", Works),
+        (Answers, 2, 2, "", Doubt(None)),
+        (Answers, 2, 2, "website", Doubt(None)),
+        (Answers, 2, 2, "website echo", Works),
+        (Answers, 3, 3, "", Doubt(Some(Networks))),
+        (Answers, 3, 3, "untried", Wait),
+        (Answers, 3, 3, "website echo", Doubt(Some(Networks))),
+        (Answers, 3, 3, "only-web echo", Doubt(Some(Networks))),
+        (Answers, 3, 3, "only-web refusal echo", Doubt(None)),
+        (Answers, 3, 3, "manager", Doubt(None)),
+        (Answers, 3, 3, "manager website", Works),
+        (Answers, 1, 1, "manager", Works),
+        (Missing, 1, 3, "", Doubt(Some(Guess))),
+        (Missing, 1, 3, "manager", Works),
+        (Missing, 1, 3, "echo", Works),
+        (Missing, 1, 2, "", Works),
+        (Missing, 3, 3, "refusal", Doubt(Some(Networks))),
+    ] {
+        let has = |word| observed.split(' ').any(|found| found == word);
+        let has_response = has("refusal") || has("website") || has("manager");
+        let awaited = has("untried").into();
+        let evidence = LineEvidence {
+            is_silent: !has_response,
+            may_respond: has("untried"),
+            router,
+            networks: Tally { lost: networks, awaited },
+            addresses: Tally { lost: addresses, awaited },
+            is_awaiting: has("untried"),
+            is_manager_lost: has("manager-lost"),
+            is_manager_reached: has("manager"),
+            has_response,
+            has_web_success: has("website"),
+            has_echo: has("echo"),
+            is_only_web_lost: has("only-web"),
         };
-        assert_eq!(decide(&evidence), expected, "{evidence:?}");
+        assert_eq!(decide_line(&evidence), expected, "{router:?} {networks} {observed}");
     }
 }
 
@@ -108,6 +134,9 @@ fn observation(target: usize, ip: IpAddr, is_answered: bool, started: Mono) -> O
         target,
         ip: Some(ip),
         port: 22,
+        host: host_no(&ip),
+        is_dual_stack: false,
+        has_fallen_back: false,
         response: if is_answered { Response::Answered } else { Response::Unanswered },
         is_rejected: false,
         first_packet: None,
@@ -467,7 +496,7 @@ fn without_reference_points_three_distinct_addresses_are_a_guess() {
 fn only_a_public_contact_proves_the_line() {
     for (address, contact, expected) in [
         ("198.19.0.1", Contact::ManagerMessage, "xxx"),
-        ("198.19.0.1", Contact::ManagerReached, "xxx"),
+        ("198.19.0.1", Contact::ManagerDialled(65434, Dialled::Accepted), "xxx"),
         ("198.19.0.1", Contact::AgentMessage, "xxx"),
         ("192.168.1.2", Contact::ManagerMessage, "ooo"),
     ] {
@@ -479,6 +508,15 @@ fn only_a_public_contact_proves_the_line() {
             "{contact:?}"
         );
     }
+}
+
+#[test]
+fn a_remote_agent_that_falls_silent_counts_as_a_lost_address() {
+    let contact = Some((ip("198.19.0.1"), Contact::AgentMessage));
+    let site =
+        Scenario { routers: busybox, line_down: 100..200, ..Scenario::new(&ONE_HOSTER[..2]) };
+    assert_eq!(site.run().blame(), "xx");
+    assert_eq!(Scenario { contact, ..site }.run().blame(), "oo");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::manager::history::report::lists::Entry;
 use crate::manager::history::report::{Audience, Report};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
+use crate::model::line::LossPlace;
 
 impl Report {
     /// Formats the sections about sites. The operator's report leaves out those that had neither an
@@ -117,8 +118,8 @@ fn plain_label(kind: IncidentKind) -> &'static str {
             SiteCause::Line => "internet line down",
             SiteCause::Unknown => "no contact with the site",
         },
-        IncidentKind::Degraded(_) => "internet line unstable",
-        IncidentKind::Backup => kind.label(),
+        IncidentKind::Degraded(LossPlace::Line, _) => "internet line unstable",
+        IncidentKind::Degraded(..) | IncidentKind::Backup => kind.label(),
     }
 }
 
@@ -127,7 +128,7 @@ fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>], loss: Option<Stri
     let mut backup_ms = 0;
     for incident in incidents {
         match incident.kind {
-            IncidentKind::Degraded(_) => degraded_ms += millis(incident.length),
+            IncidentKind::Degraded(..) => degraded_ms += millis(incident.length),
             IncidentKind::Backup => backup_ms += millis(incident.length),
             IncidentKind::Outage(_) => {}
         }

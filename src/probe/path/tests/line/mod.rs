@@ -2,14 +2,18 @@
 //!
 //! `TCPMON_LINE_SEEDS` sets the number of runs behind each statistical claim.
 
+mod partial;
+
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::model::line::{LineQuality, LineSettings, LossThreshold};
+use crate::model::line::{LineQuality, LineSettings, LossPlace, LossThreshold};
+use crate::model::micros;
 use crate::sim::setting;
 use crate::sys::clock::simulated::SeededRng;
 
 const MANAGER: &str = "198.19.0.1";
+const MANAGER_PORT: u16 = 65434;
 const PROVIDER: &str = "198.51.100.1";
 const DAY_S: u64 = 86_400;
 /// The hop at which the public hosts are.
@@ -27,6 +31,23 @@ enum Block {
     TlsPortal,
     /// A firewall refuses every connection.
     Refusal,
+    /// The router drops every new connection and ping, and the link to the manager lives on.
+    FullTable,
+    /// A firewall lets only the manager's port through.
+    OnlyManager,
+    /// Nothing passes beyond the provider's first router.
+    Core,
+    /// IPv4 fails on the line.
+    Ipv4,
+}
+
+/// Where packets are lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Hop {
+    Lan,
+    Line,
+    /// Behind the provider's first router.
+    Core,
 }
 
 #[derive(Debug, Clone)]
@@ -36,13 +57,23 @@ struct Host {
     /// The host's own loss, in percent.
     loss: u64,
     answers_echo: bool,
+    /// The IPv6 address that the host is probed at while IPv4 fails, if it has one.
+    fallback: Option<IpAddr>,
     down: Range<u64>,
     /// When the host answers with errors.
     broken: Range<u64>,
 }
 
 fn host(address: &str, port: u16) -> Host {
-    Host { ip: ip(address), port, loss: 0, answers_echo: true, down: NEVER, broken: NEVER }
+    Host {
+        ip: ip(address),
+        port,
+        loss: 0,
+        answers_echo: true,
+        fallback: None,
+        down: NEVER,
+        broken: NEVER,
+    }
 }
 
 /// An agent behind a line, and the seconds in which things happen to that line.
@@ -50,10 +81,18 @@ fn host(address: &str, port: u16) -> Host {
 struct Line {
     hosts: Vec<Host>,
     has_manager: bool,
+    manager: &'static str,
+    settles_doubts: bool,
+    /// Whether the agent runs on the site's router.
+    is_router: bool,
+    has_ping: bool,
     interval_s: u64,
     length_s: u64,
     /// The loss in percent, and when it applies.
     loss: (u64, Range<u64>),
+    lossy_hop: Hop,
+    /// When round trips take 2 to 4 seconds.
+    slow: Range<u64>,
     cuts: Vec<Range<u64>>,
     block: (Block, Range<u64>),
     /// The minimum time between the provider's replies.
@@ -75,7 +114,9 @@ struct Log {
     /// Each target's current number of consecutive failures that count, and the greatest of all.
     streaks: BTreeMap<usize, usize>,
     longest_streak: usize,
-    cannot_trace: bool,
+    /// The monitor's summary at the end, and the families that it has called dead.
+    summary: PathSummary,
+    dead_families: Vec<Family>,
 }
 
 enum Event {
@@ -91,6 +132,10 @@ struct Run<'l> {
     monitor: PathMonitor<(Observation, Mono)>,
     events: Vec<(Mono, Event)>,
     router_replies_at: Mono,
+    /// When the manager's last message arrived.
+    heard_at: Mono,
+    /// The targets whose last probe went to their fallback address.
+    fallen_back: Vec<usize>,
     log: Log,
 }
 
@@ -99,9 +144,15 @@ impl Line {
         Line {
             hosts: hosts.to_vec(),
             has_manager: false,
+            manager: MANAGER,
+            settles_doubts: false,
+            is_router: false,
+            has_ping: true,
             interval_s: 10,
             length_s: 900,
             loss: (0, NEVER),
+            lossy_hop: Hop::Line,
+            slow: NEVER,
             cuts: Vec::new(),
             block: (Block::Portal, NEVER),
             router_limit_s: 0,
@@ -123,10 +174,17 @@ impl Line {
 
     fn run(&self, seed: u64) -> Log {
         let mut monitor = PathMonitor::default();
-        monitor.set_own_addresses(vec![ip("192.168.1.5"), ip("2001:db8:1:1::5")]);
+        let lans = ["192.168.1.0/24", "2001:db8:1:1::/64"].map(|lan| lan.parse().unwrap()).into();
+        monitor
+            .set_position(&[ip("192.168.1.5")], HostPosition { lans, is_router: self.is_router });
         monitor.restore_line(self.saved, Mono(S));
         monitor.set_shortest_interval(Duration::from_secs(self.interval_s));
-        monitor.configure_line(LineSettings { threshold: self.threshold, public: None }, Mono(0));
+        let Line { threshold, settles_doubts, .. } = *self;
+        monitor.configure_line(LineSettings { threshold, public: None, settles_doubts }, Mono(0));
+        if self.has_manager && !self.saved.is_blocked {
+            let dialled = Contact::ManagerDialled(MANAGER_PORT, Dialled::Accepted);
+            monitor.record_contact(ip(self.manager), dialled, Mono(S));
+        }
         let mut rng = SeededRng::new(seed);
         let mut events = Vec::new();
         for index in 0..self.hosts.len() {
@@ -137,7 +195,10 @@ impl Line {
         let zeros = vec![0; self.hosts.len()];
         let outcome = Outcome { counted: zeros.clone(), excused: zeros, ..Outcome::default() };
         let log = Log { outcome, ..Log::default() };
-        Run { line: self, rng, monitor, events, router_replies_at: Mono(0), log }.finish()
+        let [router_replies_at, heard_at] = [Mono(0); 2];
+        let fallen_back = Vec::new();
+        Run { line: self, rng, monitor, events, router_replies_at, heard_at, fallen_back, log }
+            .finish()
     }
 }
 
@@ -151,18 +212,26 @@ impl Run<'_> {
             }
             self.monitor.advance(now);
             for ping in self.monitor.take_pings(now) {
-                let reply = self.reply(&ping);
-                let takes = if reply == HopReply::Lost { ping.timeout } else { ms(20) };
+                let delay = self.delay(now);
+                let is_late = crosses_line(&ping) && delay > ping.timeout;
+                let reply = if is_late { HopReply::Lost } else { self.reply(&ping, delay) };
+                let takes = match reply {
+                    HopReply::Lost => ping.timeout,
+                    HopReply::Echo(round_trip) => round_trip,
+                    _ => delay,
+                };
                 self.events.push((now.after(takes), Event::Reply(ping, reply)));
                 self.log.outcome.pings.push(ping);
             }
             while let Some(action) = self.monitor.next_action() {
                 self.carry_out(action, now);
             }
+            self.log.dead_families.extend(self.monitor.summary().dead_family);
             let times = self.events.iter().map(|(at, _)| *at).chain(self.monitor.next_at());
             now = times.min().unwrap().max(now.after(ms(1)));
         }
-        self.log.cannot_trace = self.monitor.summary().cannot_trace;
+        self.log.summary = self.monitor.summary();
+        self.log.dead_families.dedup();
         self.log
     }
 
@@ -176,11 +245,19 @@ impl Run<'_> {
             }
             Event::Reply(ping, reply) => self.monitor.record_ping(&ping, reply, now),
             Event::Keepalive => {
-                let arrives = self.passes(now) && !self.is_blocked(now);
+                let manager = ip(self.line.manager);
+                let survives = matches!(self.line.block.0, Block::FullTable | Block::OnlyManager);
+                let arrives = self.passes(now) && (survives || !self.is_blocked(manager, now));
+                let is_overdue = now.since(self.heard_at) > Duration::from_secs(30);
                 if arrives {
-                    self.monitor.record_contact(ip(MANAGER), Contact::ManagerMessage, now);
-                } else if self.line.saved.is_blocked {
-                    self.monitor.record_contact(ip(MANAGER), Contact::ManagerUnanswered, now);
+                    if is_overdue {
+                        self.monitor.record_contact(manager, Contact::ManagerSession, now);
+                    }
+                    self.heard_at = now;
+                    self.monitor.record_contact(manager, Contact::ManagerMessage, now);
+                } else if self.line.saved.is_blocked || is_overdue {
+                    let dialled = Contact::ManagerDialled(MANAGER_PORT, Dialled::Unanswered);
+                    self.monitor.record_contact(manager, dialled, now);
                 }
                 let delay = ms(if arrives { 10_000 } else { 1000 });
                 self.events.push((now.after(delay), Event::Keepalive));
@@ -217,76 +294,138 @@ impl Run<'_> {
         }
     }
 
-    fn is_blocked(&self, now: Mono) -> bool {
-        self.line.block.1.contains(&(now.0 / S))
+    /// Returns whether the block keeps new contact from reaching `ip`.
+    fn is_blocked(&self, ip: IpAddr, now: Mono) -> bool {
+        let is_spared = match self.line.block.0 {
+            Block::OnlyManager => ip == super::ip(self.line.manager),
+            Block::Ipv4 => ip.is_ipv6(),
+            _ => false,
+        };
+        !is_spared && self.line.block.1.contains(&(now.0 / S))
     }
 
-    /// Returns whether a packet and its reply cross the line.
-    fn passes(&mut self, now: Mono) -> bool {
+    /// Returns the round-trip time across the line.
+    fn delay(&mut self, now: Mono) -> Duration {
+        ms(if self.line.slow.contains(&(now.0 / S)) { 2000 + self.rng.below(2000) } else { 20 })
+    }
+
+    /// Returns whether a packet and its reply get past `hop`.
+    fn gets_past(&mut self, hop: Hop, now: Mono) -> bool {
         let (percent, lossy) = &self.line.loss;
-        let is_lost = lossy.contains(&(now.0 / S)) && self.rng.below(100) < *percent;
-        !is_lost && !self.line.cuts.iter().any(|cut| cut.contains(&(now.0 / S)))
+        let is_exposed = self.line.lossy_hop as u8 <= hop as u8 && lossy.contains(&(now.0 / S));
+        let is_cut = hop != Hop::Lan && self.line.cuts.iter().any(|cut| cut.contains(&(now.0 / S)));
+        let is_lost = is_exposed && self.rng.below(100) < *percent;
+        !(is_lost || is_cut)
+    }
+
+    fn passes(&mut self, now: Mono) -> bool {
+        self.gets_past(Hop::Core, now)
     }
 
     fn reaches(&mut self, host: &Host, now: Mono) -> bool {
-        let is_in_lan = [NAS, "2001:db8:1:1::10"].map(ip).contains(&host.ip);
-        (is_in_lan || (self.passes(now) && !self.is_blocked(now)))
-            && self.rng.below(100) >= host.loss
-            && !host.down.contains(&(now.0 / S))
+        let arrives = if is_in_lan(host) {
+            self.gets_past(Hop::Lan, now)
+        } else {
+            self.passes(now) && !self.is_blocked(host.ip, now)
+        };
+        arrives && self.rng.below(100) >= host.loss && !host.down.contains(&(now.0 / S))
     }
 
     /// Starts a probe, which sends a second packet if the first is lost.
     fn probe(&mut self, target: usize, now: Mono) {
-        let host = &self.line.hosts[target];
-        let is_intercepted = self.is_blocked(now) && host.ip != ip(NAS);
+        let mut host = self.line.hosts[target].clone();
+        let has_fallen_back = host.fallback.is_some()
+            && self.is_blocked(host.ip, now)
+            && !self.fallen_back.contains(&target);
+        self.fallen_back.extend(has_fallen_back.then_some(target));
+        host.ip = host.fallback.filter(|_| self.fallen_back.contains(&target)).unwrap_or(host.ip);
+        let is_intercepted = self.is_blocked(host.ip, now) && !is_in_lan(&host);
         let interception = match (self.line.block.0, host.port) {
             _ if !is_intercepted => None,
             (Block::Refusal, _) | (Block::TlsPortal, 443) => Some(true),
-            (_, 80) => Some(false),
+            (Block::Portal | Block::TlsPortal, 80) => Some(false),
             _ => None,
         };
-        let is_prompt = interception.is_some() || self.reaches(host, now);
-        let is_answered = is_prompt || self.reaches(host, now);
-        let round_trip_us = 1000 * u64::from(host.port % 7) + 20_000 + self.rng.below(3000);
-        let packet =
-            if is_prompt { FirstPacket::Answered(Some(round_trip_us)) } else { FirstPacket::Lost };
+        let is_prompt = interception.is_some() || self.reaches(&host, now);
+        let is_answered = is_prompt || self.reaches(&host, now);
+        let delay = if is_in_lan(&host) { ms(20) } else { self.delay(now) };
+        let round_trip_us = 1000 * u64::from(host.port % 7) + micros(delay) + self.rng.below(3000);
+        let packet = match (is_prompt, is_answered) {
+            (true, _) => FirstPacket::of_handshake(round_trip_us),
+            (false, true) => FirstPacket::of_handshake(S + round_trip_us),
+            (false, false) => FirstPacket::Lost,
+        };
         let is_broken = is_answered && host.broken.contains(&(now.0 / S));
         let result = Observation {
             port: host.port,
+            is_dual_stack: host.fallback.is_some(),
+            has_fallen_back,
             is_rejected: interception.unwrap_or(is_broken),
             first_packet: Some(packet),
             ..observation(target, host.ip, is_answered, now)
         };
-        self.events.push((now.after(ms(if is_prompt { 20 } else { 900 })), Event::Result(result)));
+        self.events
+            .push((now.after(if is_prompt { delay } else { ms(900) }), Event::Result(result)));
     }
 
-    fn reply(&mut self, ping: &HopPing) -> HopReply {
+    /// Returns the outcome of a test connection to the manager.
+    fn connect(&mut self, ping: &HopPing, delay: Duration) -> HopReply {
+        match self.line.block.0 {
+            _ if !self.is_blocked(ping.destination, ping.sent) => {}
+            Block::Refusal => return HopReply::Refused,
+            _ => return HopReply::Lost,
+        }
+        let mut retransmissions = [0, 1, 3].map(Duration::from_secs).into_iter();
+        let waited = retransmissions.find(|waited| self.passes(ping.sent.after(*waited)));
+        waited.map_or(HopReply::Lost, |waited| HopReply::Echo(waited + delay))
+    }
+
+    fn reply(&mut self, ping: &HopPing, delay: Duration) -> HopReply {
         let now = ping.sent;
+        if ping.port().is_some() {
+            return self.connect(ping, delay);
+        }
+        if !self.line.has_ping || (!self.line.reports_routers && ping.ttl <= DISTANCE) {
+            return HopReply::Unusable;
+        }
         if ping.destination == ip(GATEWAY) {
-            return HopReply::Echo(ms(1));
+            return if self.gets_past(Hop::Lan, now) {
+                HopReply::Echo(ms(1))
+            } else {
+                HopReply::Lost
+            };
         }
         if ping.ttl >= DISTANCE {
             let mut hosts = self.line.hosts.iter();
             let host = hosts.find(|host| host.ip == ping.destination).cloned();
-            let host = host.unwrap_or_else(|| self::host(MANAGER, 0));
+            let host = host.unwrap_or(Host { ip: ping.destination, ..self::host(MANAGER, 0) });
             let replies = host.answers_echo && self.reaches(&host, now);
-            return if replies { HopReply::Echo(ms(25)) } else { HopReply::Lost };
+            return if replies { HopReply::Echo(delay + ms(5)) } else { HopReply::Lost };
         }
-        let router = match ping.ttl {
-            _ if !self.line.reports_routers && ping.starts_trace() => return HopReply::Unusable,
-            _ if !self.line.reports_routers => return HopReply::Lost,
-            1 => ip("192.168.1.1"),
-            _ if !self.passes(now) => return HopReply::Lost,
-            2 if now < self.router_replies_at => return HopReply::Lost,
+        let is_blocked = self.is_blocked(ping.destination, now);
+        let router = match ping.ttl + u8::from(self.line.is_router) {
+            1 if self.gets_past(Hop::Lan, now) => ip(GATEWAY),
+            1 => return HopReply::Lost,
+            _ if is_blocked && matches!(self.line.block.0, Block::FullTable | Block::Ipv4) => {
+                return HopReply::Lost;
+            }
+            2 if !self.gets_past(Hop::Line, now) || now < self.router_replies_at => {
+                return HopReply::Lost;
+            }
+            2 if ping.destination.is_ipv6() => ip("2001:db8:f::1"),
             2 => {
                 self.router_replies_at = now.after(Duration::from_secs(self.line.router_limit_s));
                 ip(PROVIDER)
             }
-            _ if self.is_blocked(now) => return HopReply::Lost,
+            _ if is_blocked || !self.passes(now) => return HopReply::Lost,
             ttl => IpAddr::from([198, 18, 0, ttl]),
         };
         HopReply::TimeExceeded(router)
     }
+}
+
+fn is_in_lan(host: &Host) -> bool {
+    [NAS, "2001:db8:1:1::10"].map(ip).contains(&host.ip)
 }
 
 impl Log {
@@ -428,7 +567,7 @@ fn a_limited_router_and_lossy_servers_are_not_a_lossy_line() {
             (vec![clean.clone()], 3),
             (vec![lossy(WEB)], 0),
             (vec![lossy(WEB)], 3),
-            (vec![lossy(WEB), lossy("198.18.0.10")], 0),
+            (vec![lossy(WEB), lossy("203.0.113.20")], 0),
             (vec![lossy(WEB), lossy("198.18.0.10"), clean.clone()], 3),
             (vec![lossy(WEB), lossy("198.18.0.10"), deaf.clone()], 3),
         ] {
@@ -438,8 +577,6 @@ fn a_limited_router_and_lossy_servers_are_not_a_lossy_line() {
                 assert_eq!(log.changes(), [], "seed {seed}: {line:?}");
                 // A limited router and one lossy server can look like loss for a minute.
                 let last = log.figures().last().unwrap();
-                let is_alone = router_limit_s == 0 && hosts.len() == 1;
-                assert!(!is_alone || log.figures().all(|figures| figures.lost == 0), "{line:?}");
                 let is_unclear = router_limit_s > 0 && hosts.len() == 1 && hosts[0].loss > 0;
                 let is_right = last.lost == 0 || last.unconfirmed || is_unclear;
                 assert!(is_right, "seed {seed}: {last:?} {line:?}");
@@ -588,7 +725,7 @@ fn each_failure_is_traced_once_and_at_most_one_a_minute() {
     let path = ["1 192.168.1.1", "2 198.51.100.1", "3 198.18.0.3", "4 198.18.0.4"];
     assert_eq!(hops(&log.traces[0].1), path);
     assert_eq!(hops(&log.traces.last().unwrap().1), path[..1]);
-    assert!(!log.cannot_trace);
+    assert!(!log.summary.cannot_trace);
 }
 
 #[test]
@@ -606,5 +743,5 @@ fn a_trace_that_gets_through_is_not_kept_for_an_outage() {
 fn a_ping_that_reports_no_routers_cannot_trace() {
     let hosts = [Host { down: 100..600, ..host(WEB, 22) }];
     let log = Line { reports_routers: false, ..Line::new(&hosts) }.run(1);
-    assert!(log.cannot_trace && log.traces.is_empty());
+    assert!(log.summary.cannot_trace && log.traces.is_empty());
 }

@@ -1,0 +1,88 @@
+//! Keeps the verdicts on one agent's doubts about its line, and decides when each is due.
+
+use std::time::Duration;
+
+use crate::manager::evaluate::site::{Comparison, DoubtedPeriod, ONGOING, SiteContext, Verdict};
+use crate::manager::evaluate::timeline::keep_latest;
+use crate::model::Wall;
+
+/// How long to wait for the testimony of other places.
+const WITNESSES_WITHIN: Duration = Duration::from_secs(60);
+/// How often places are compared while a verdict is pending, or while a disproved doubt lasts.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+const DISPROVED_REVIEW_INTERVAL: Duration = Duration::from_secs(10);
+/// Maximum number of verdicts that are kept. It matches the number of saved outages of a site.
+const VERDICTS_MAX: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Doubts {
+    /// The verdicts, oldest first. One that blames the line is final, and so is any on a doubt that
+    /// has ended.
+    pub verdicts: Vec<Verdict>,
+    is_unsaved: bool,
+    /// Since when some doubt has been waiting for testimony.
+    pending_since: Option<Wall>,
+    /// When places were last compared, unless there is new input.
+    reviewed_at: Option<Wall>,
+}
+
+impl Doubts {
+    pub fn is_pending(&self) -> bool {
+        self.pending_since.is_some()
+    }
+
+    /// Returns the context in which a doubt without a verdict `is_line` or isn't.
+    pub fn context(&self, is_line: bool) -> SiteContext {
+        let verdicts = self.verdicts.clone();
+        SiteContext { verdicts, unsettled: Some(is_line), ..SiteContext::default() }
+    }
+
+    pub fn review_now(&mut self) {
+        self.reviewed_at = None;
+    }
+
+    /// Returns those of `periods` for which places should be compared now.
+    pub fn take_due(
+        &mut self,
+        periods: impl Iterator<Item = DoubtedPeriod>,
+        now: Wall,
+    ) -> Vec<DoubtedPeriod> {
+        let interval = if self.is_pending() { REVIEW_INTERVAL } else { DISPROVED_REVIEW_INTERVAL };
+        if self.reviewed_at.is_some_and(|at| (at..at.after(interval)).contains(&now)) {
+            return Vec::new();
+        }
+        self.reviewed_at = Some(now);
+        let mut due = Vec::new();
+        let mut is_pending = false;
+        for period in periods {
+            let verdict = period.verdict(&self.verdicts);
+            is_pending |= verdict.is_none();
+            if verdict.is_none_or(|is_line| !is_line && period.span.until == ONGOING) {
+                due.push(period);
+            }
+        }
+        self.pending_since = is_pending.then(|| self.pending_since.map_or(now, |at| at.min(now)));
+        due
+    }
+
+    /// Gives the verdict on `period`, unless more testimony is expected. Returns whether it is new.
+    pub fn settle(&mut self, period: &DoubtedPeriod, comparison: &Comparison, now: Wall) -> bool {
+        let previous = period.verdict(&self.verdicts);
+        let may_wait = self.pending_since.is_some_and(|at| now.since(at) < WITNESSES_WITHIN);
+        let line = comparison.blames_line();
+        if previous == Some(line) || (previous.is_none() && may_wait && comparison.is_open()) {
+            return false;
+        }
+        self.verdicts.retain(|verdict| !period.started_at(verdict.since));
+        self.verdicts.push(Verdict { since: period.doubt.since, line });
+        keep_latest(&mut self.verdicts, VERDICTS_MAX);
+        self.is_unsaved = true;
+        self.review_now();
+        true
+    }
+
+    /// Returns the verdicts if they have changed since the last call.
+    pub fn take_changed(&mut self) -> Option<Vec<Verdict>> {
+        std::mem::take(&mut self.is_unsaved).then(|| self.verdicts.clone())
+    }
+}

@@ -1,0 +1,254 @@
+//! Settles an agent's [`Doubt`] about its line by comparing places.
+//!
+//! An agent that has lost all its far ends can't tell whether they or its line have failed, unless
+//! the ISP's router has gone too. A *witness* can: another place whose own line worked at the time.
+//! The board collects the testimony once, and the [`Verdict`] is saved, so that reports don't depend
+//! on the records of other sites.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use crate::base::json::object_fields;
+use crate::model::maintenance::Span;
+use crate::model::{Doubt, PathEvidence, Wall, network_of};
+
+/// The number of lost networks that a witness must have reached to confirm an outage of the line.
+const REACHED_MIN: usize = 2;
+/// The number of lost networks, or of addresses for a guess, that are an outage without a witness.
+const UNWITNESSED_MIN: usize = 3;
+/// The number of targets that must fail for witnesses too to disprove a guess.
+const SHARED_MIN: usize = 2;
+/// How far the starts may differ in two records of one doubt, because each is converted separately.
+const SAME_WITHIN: Duration = Duration::from_secs(2);
+
+/// A period in which an agent doubted its line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct DoubtedPeriod {
+    /// The doubt as the agent last recorded it, with its start on the agent's clock.
+    pub doubt: Doubt,
+    /// The period on the manager's clock. It may end at [`ONGOING`](super::ONGOING).
+    pub span: Span,
+    /// When the agent first recorded it. All its far ends had failed by then.
+    pub recorded_at: Wall,
+}
+
+/// What the manager has decided about a doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Verdict {
+    /// The start of the doubt on the agent's clock, which identifies it.
+    pub since: Wall,
+    /// Whether the line was down. Otherwise the outages of the targets count.
+    pub line: bool,
+}
+
+object_fields!(Verdict: since, line);
+
+impl DoubtedPeriod {
+    /// Returns whether this is the doubt that started at `since` on the agent's clock.
+    pub fn started_at(&self, since: Wall) -> bool {
+        self.doubt.since.0.abs_diff(since.0) < SAME_WITHIN.as_millis() as u64
+    }
+
+    /// Returns whether the line was down, or `None` if `verdicts` has no decision about that.
+    pub fn verdict(&self, verdicts: &[Verdict]) -> Option<bool> {
+        verdicts.iter().rfind(|verdict| self.started_at(verdict.since)).map(|verdict| verdict.line)
+    }
+}
+
+/// What witnesses saw of a lost target. If they differ, the one that is listed last counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Testimony {
+    /// No witness probes the target.
+    Absent,
+    /// A result that is still to come may help.
+    Awaited,
+    Failed,
+    Reached,
+}
+
+/// A public target that stopped when the doubt began.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LostTarget {
+    pub ip: IpAddr,
+    pub testimony: Testimony,
+    /// Whether it is at the manager's place.
+    pub is_at_home: bool,
+}
+
+/// Whether the manager could be reached from the internet during a doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Presence {
+    Present,
+    /// It was stopped or cut off.
+    Away,
+    Unknown,
+}
+
+/// The evidence from other places about one doubt.
+#[derive(Debug, Clone)]
+pub(crate) struct Comparison {
+    pub doubt: Doubt,
+    pub lost: Vec<LostTarget>,
+    pub manager: Presence,
+    /// The address at which the manager accepted the agent's connection.
+    pub manager_ip: IpAddr,
+}
+
+impl Comparison {
+    /// Returns whether the line was down.
+    ///
+    /// It was if the ISP's router was unresponsive too, if a witness reached far ends in two of the
+    /// lost networks, or if the agent presumes it and three networks remain unexplained. A failure is
+    /// explained if witnesses share it, or if it is at the place of a manager that may have been away.
+    pub fn blames_line(&self) -> bool {
+        let Doubt { networks, manager: is_manager_lost, evidence, .. } = self.doubt;
+        let counts_manager = is_manager_lost && self.manager != Presence::Away;
+        let is_with_manager = |t: &&LostTarget| t.is_at_home && self.manager != Presence::Present;
+        let with = |testimony| self.lost.iter().filter(move |t| t.testimony == testimony);
+        if evidence == Some(PathEvidence::Provider) {
+            return true;
+        }
+        if evidence == Some(PathEvidence::Guess) {
+            let failed = with(Testimony::Failed).count();
+            if failed >= SHARED_MIN && failed > with(Testimony::Reached).count() {
+                return false;
+            }
+            let rest = distinct(self.lost.iter().filter(|t| !is_with_manager(t)).map(|t| t.ip));
+            let has_left_out =
+                self.lost.iter().any(|t| is_with_manager(&t)) || is_manager_lost != counts_manager;
+            if !has_left_out || rest.len() + usize::from(counts_manager) >= UNWITNESSED_MIN {
+                return true;
+            }
+        }
+
+        let home = network_of(self.manager_ip);
+        let reached = with(Testimony::Reached).filter(|t| !is_with_manager(t));
+        let mut reached = distinct(reached.map(|t| network_of(t.ip)));
+        let explained = self.lost.iter().filter(is_with_manager).chain(with(Testimony::Failed));
+        let explained = explained.map(|t| network_of(t.ip)).chain(is_manager_lost.then_some(home));
+        let mut explained = distinct(explained);
+        explained.retain(|network| !reached.contains(network));
+        explained.retain(|network| !(counts_manager && *network == home));
+        if counts_manager && !reached.is_empty() && !reached.contains(&home) {
+            reached.push(home);
+        }
+        let rest = (networks as usize).saturating_sub(explained.len());
+        reached.len().min(networks as usize) >= REACHED_MIN
+            || (evidence.is_some() && rest >= UNWITNESSED_MIN)
+    }
+
+    /// Returns whether the testimony that is still awaited could change the verdict.
+    pub fn is_open(&self) -> bool {
+        let assuming = |testimony| {
+            let mut comparison = self.clone();
+            for target in comparison.lost.iter_mut().filter(|t| t.testimony == Testimony::Awaited) {
+                target.testimony = testimony;
+            }
+            comparison.blames_line()
+        };
+        assuming(Testimony::Failed) != assuming(Testimony::Reached)
+    }
+}
+
+fn distinct(ips: impl Iterator<Item = IpAddr>) -> Vec<IpAddr> {
+    let mut ips: Vec<IpAddr> = ips.collect();
+    ips.sort_unstable();
+    ips.dedup();
+    ips
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::units::Family;
+    use PathEvidence::{Guess, Networks, Provider};
+    use Presence::{Away, Present, Unknown};
+
+    /// Builds a comparison with one lost target per letter, each in a network of its own: `+` was
+    /// reached by a witness, `x` failed for one too, `?` is awaited, `.` has no witness, and `h` is at
+    /// the manager's place. `manager` is `None` unless the manager was lost too.
+    fn compare(
+        targets: &str,
+        manager: Option<Presence>,
+        evidence: Option<PathEvidence>,
+    ) -> Comparison {
+        let lost = (0..).zip(targets.chars()).map(|(index, letter)| LostTarget {
+            ip: [198, index, 0, 10].into(),
+            testimony: match letter {
+                '+' => Testimony::Reached,
+                'x' => Testimony::Failed,
+                '?' => Testimony::Awaited,
+                _ => Testimony::Absent,
+            },
+            is_at_home: letter == 'h',
+        });
+        let networks = targets.len() as u64 + u64::from(manager.is_some());
+        let since = Wall(1);
+        Comparison {
+            doubt: Doubt {
+                since,
+                family: Family::Any,
+                networks,
+                manager: manager.is_some(),
+                evidence,
+            },
+            lost: lost.collect(),
+            manager: manager.unwrap_or(Present),
+            manager_ip: [203, 0, 113, 99].into(),
+        }
+    }
+
+    #[test]
+    fn witnesses_and_the_number_of_networks_decide() {
+        for (what, targets, manager, evidence, is_line) in [
+            ("a target and the manager", "+", Some(Present), None, true),
+            ("nobody else probes that target", ".", Some(Present), None, false),
+            ("the target is down everywhere", "x", Some(Present), None, false),
+            ("the manager was stopped", "+", Some(Away), None, false),
+            ("only the manager", "", Some(Present), None, false),
+            ("the manager's port stays open", "++", None, None, true),
+            ("one target from one place", "+", None, None, false),
+            ("one of two is really down", "+x", None, None, false),
+            ("a hoster without a witness", "...", None, None, false),
+            ("three networks alone", "..", Some(Unknown), Some(Networks), true),
+            ("two of them, and a stopped manager", "..", Some(Away), Some(Networks), false),
+            ("three, and a stopped manager", "...", Some(Away), Some(Networks), true),
+            ("three that are down everywhere", "xxx", None, Some(Networks), false),
+            ("a dead one among four", "x...", None, Some(Networks), true),
+            ("headquarters is cut off", "hhh", Some(Away), Some(Networks), false),
+            ("headquarters may be cut off", "hhh", Some(Unknown), Some(Networks), false),
+            ("headquarters and two hosters", "h..", Some(Unknown), Some(Networks), true),
+            ("others reach headquarters", "hh", Some(Present), Some(Networks), true),
+            ("the provider's router is gone too", "x", None, Some(Provider), true),
+            ("a guess", "...", None, Some(Guess), true),
+            ("a guess with one shared failure", "x..", None, Some(Guess), true),
+            ("a guess with mostly shared failures", "xx+", None, Some(Guess), false),
+            ("a guess about headquarters", "hh", Some(Away), Some(Guess), false),
+        ] {
+            let comparison = compare(targets, manager, evidence);
+            assert_eq!(comparison.blames_line(), is_line, "{what}");
+            assert!(!comparison.is_open(), "{what}");
+        }
+    }
+
+    #[test]
+    fn a_target_in_the_managers_network_counts_once() {
+        let mut comparison = compare("+", Some(Present), None);
+        comparison.lost[0].ip = [203, 0, 113, 10].into();
+        comparison.doubt.networks = 1;
+        assert!(!comparison.blames_line());
+    }
+
+    #[test]
+    fn only_testimony_that_can_change_the_verdict_is_awaited() {
+        for (targets, manager, evidence, is_open) in [
+            ("?", Some(Present), None, true),
+            ("?", Some(Away), None, false),
+            ("+?", Some(Present), None, false),
+            ("???", None, Some(Networks), true),
+            ("?...", None, Some(Networks), false),
+        ] {
+            assert_eq!(compare(targets, manager, evidence).is_open(), is_open, "{targets}");
+        }
+    }
+}

@@ -1,0 +1,646 @@
+//! Tracks the *far ends*: the public targets and managers that have answered this agent before.
+//!
+//! Only new contact with a far end shows that the line works, because an old connection can outlive
+//! a full connection table. A refusal or a success on a web port shows only that something responds,
+//! because a firewall or a portal may have answered. Anything else is *proof*, and discards the
+//! failures that began before it.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::decision::{LineEvidence, Tally, WIDESPREAD_MIN};
+use super::peers::{CONTACT_TIMEOUT, WITNESSES_MAX};
+use super::{Observation, Response};
+use crate::base::units::{AddressScope, Family};
+use crate::model::{DOUBT_NETWORKS_MAX, Mono, network_of};
+use crate::probe::schedule::host_no;
+
+/// The ports on which a portal may answer in place of the host.
+const WEB_PORTS: [u16; 2] = [80, 443];
+/// Far ends have stopped together if they did so within this time.
+pub(super) const TOGETHER: Duration = Duration::from_secs(60);
+/// How long to wait for a reply to a ping, if something may be answering in place of the far ends.
+const ECHO_PATIENCE: Duration = Duration::from_secs(6);
+/// The time between a manager's keepalives.
+const KEEPALIVE: Duration = Duration::from_secs(10);
+/// The number of missed pings after which a manager that can't be dialled has stopped.
+const MISSED_ECHOES_MIN: u32 = 3;
+/// The value of [`FarEnd::host`] for all managers, which count once.
+const MANAGER_HOST: u64 = 0;
+/// The smallest step of time.
+const TICK: Duration = Duration::from_micros(1);
+
+pub(crate) fn is_web_port(port: u16) -> bool {
+    WEB_PORTS.contains(&port)
+}
+
+/// Returns the index of the family of `ip` in arrays that have an entry for IPv4 and for IPv6.
+pub(super) fn side_of(ip: IpAddr) -> usize {
+    usize::from(ip.is_ipv6())
+}
+
+/// One address of a target or a manager.
+#[derive(Debug, Clone, Copy)]
+struct FarEnd {
+    /// The address that last worked. A portal's name server may give out its own.
+    ip: IpAddr,
+    /// The port, or 0 for a ping and for a manager that dials this agent.
+    port: u16,
+    /// Identifies the host name, which counts once however many networks it leads to.
+    host: u64,
+    has_worked: bool,
+    /// When the latest attempt started.
+    tried_at: Mono,
+    /// When the first of the consecutive failures started.
+    stopped_at: Option<Mono>,
+    failures: u32,
+    /// Whether the latest failure was a response.
+    is_rejected: bool,
+    /// Whether probes no longer go to this address, for example after a fallback to the other family.
+    is_idle: bool,
+    /// Whether the target has an address in the other family too.
+    is_dual_stack: bool,
+}
+
+impl FarEnd {
+    fn new(ip: IpAddr, port: u16, host: u64, tried_at: Mono) -> FarEnd {
+        FarEnd {
+            ip,
+            port,
+            host,
+            has_worked: true,
+            tried_at,
+            stopped_at: None,
+            failures: 0,
+            is_rejected: false,
+            is_idle: false,
+            is_dual_stack: false,
+        }
+    }
+
+    fn fail(&mut self, started: Mono, is_rejected: bool) {
+        self.tried_at = self.tried_at.max(started);
+        self.stopped_at.get_or_insert(started);
+        self.failures = self.failures.saturating_add(1);
+        self.is_rejected = is_rejected;
+    }
+
+    fn reset(&mut self) {
+        self.stopped_at = None;
+        self.failures = 0;
+    }
+}
+
+#[derive(Debug)]
+struct Manager {
+    end: FarEnd,
+    /// When its last message arrived, unless the next one is overdue.
+    heard_at: Option<Mono>,
+    answers_echo: bool,
+}
+
+impl Manager {
+    /// Returns whether a connection to its port would be proof.
+    fn is_dialled(&self) -> bool {
+        self.end.port != 0 && !is_web_port(self.end.port)
+    }
+
+    /// Returns whether it has stopped for certain, rather than missed a keepalive or a ping.
+    fn is_lost(&self) -> bool {
+        match self.end.failures {
+            _ if self.end.stopped_at.is_none() => false,
+            failures if self.is_dialled() => failures > 0,
+            failures => self.heard_at.is_none() || failures >= MISSED_ECHOES_MIN,
+        }
+    }
+
+    /// Returns when it was last reached. If it can't be tested, its messages have to do.
+    fn reached_at(&self) -> Option<Mono> {
+        let contact = self.end.stopped_at.is_none().then_some(self.end.tried_at);
+        if self.is_dialled() || self.answers_echo { contact } else { contact.max(self.heard_at) }
+    }
+}
+
+/// When the requests were sent that got the latest responses of each kind.
+#[derive(Debug, Clone, Copy, Default)]
+struct Answers {
+    /// Any response to a probe or a connection.
+    any: Option<Mono>,
+    echo: Option<Mono>,
+    /// Proof from a target or, for a manager's built-in agent, from a remote agent.
+    proof: Option<Mono>,
+    /// Proof from a manager.
+    manager: Option<Mono>,
+}
+
+/// What the far ends of one family, or of both, show about the line.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// The evidence, apart from that of the router.
+    pub evidence: LineEvidence,
+    /// Since when no public address has responded, if one has failed to.
+    pub silent_since: Option<Mono>,
+    /// When the first of the lost far ends stopped.
+    pub lost_since: Option<Mono>,
+    /// When so many far ends had stopped that they raised the question. Only later responses count.
+    pub asked_at: Mono,
+    /// When the latest failed probe of a lost far end started, and the index of its target.
+    pub last_failure: Option<(Mono, usize)>,
+    /// Whether a target has fallen back from a lost far end to the other family.
+    pub has_fallback: bool,
+    /// The indexes of targets whose next probe would help to decide.
+    pub witnesses: Vec<usize>,
+    /// Whether new contact with a manager would help to decide.
+    pub wants_manager: bool,
+}
+
+/// What a [`Survey`] needs to know apart from the far ends.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Circumstances {
+    /// The number of consecutive failures after which a target is lost.
+    pub failures_min: u32,
+    /// Whether some target has not been probed yet, and so may turn out to be a far end.
+    pub has_unprobed: bool,
+    /// When the ISP's router stopped responding, if it has.
+    pub router_silent_since: Option<Mono>,
+    /// How long to wait for the far ends that have not been tried yet.
+    pub patience: Duration,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct FarEnds {
+    /// The IPv4 and IPv6 address of each public target, by its index. They are boxed, because most
+    /// targets of a large fleet are private.
+    targets: Vec<Option<Box<[Option<FarEnd>; 2]>>>,
+    managers: Vec<Manager>,
+    /// The remote agents that a manager's built-in agent has heard from most recently.
+    agents: Vec<FarEnd>,
+    answers: [Answers; 2],
+    /// For each family, failures of attempts that started before this time belong to a past outage.
+    forgiven_at: [Mono; 2],
+}
+
+impl FarEnds {
+    pub fn remove_target(&mut self, index: usize) {
+        if let Some(ends) = self.targets.get_mut(index) {
+            *ends = None;
+        }
+    }
+
+    /// Records a probe of the public address `ip` that succeeded. Returns when the target had
+    /// stopped, if it was failing.
+    pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> Option<Mono> {
+        let ends = self.ends_of(probe.target);
+        let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
+        let previous = ends[side_of(ip)].replace(end).filter(|previous| !previous.is_idle);
+        if let Some(other) = ends[1 - side_of(ip)].as_mut().filter(|other| !other.is_idle) {
+            // The address that worked last is tried first, so it has failed if it was tried at all.
+            other.is_idle = true;
+            other.reset();
+            if probe.has_fallen_back {
+                other.fail(probe.started, false);
+            }
+        }
+        previous?.stopped_at
+    }
+
+    /// Records a probe that failed. `ip` is the public address that it tried, if any, which counts as
+    /// a far end even without an answer if it `is_presumed` to have answered before a restart.
+    pub fn record_failure(&mut self, probe: &Observation, ip: Option<IpAddr>, is_presumed: bool) {
+        let is_known = self.targets.get(probe.target).is_some_and(Option::is_some);
+        let is_forgiven = ip.is_some_and(|ip| probe.started < self.forgiven_at[side_of(ip)]);
+        if is_forgiven || (ip.is_none() && !is_known) {
+            return;
+        }
+        let ends = self.ends_of(probe.target);
+        if let Some(ip) = ip.filter(|_| !is_known) {
+            let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
+            ends[side_of(ip)] = Some(FarEnd { has_worked: is_presumed, ..end });
+        }
+        let are_all_idle = ends.iter().flatten().all(|end| end.is_idle);
+        for end in ends.iter_mut().flatten().filter(|end| are_all_idle || !end.is_idle) {
+            end.is_idle = probe.response == Response::Inconclusive;
+            end.is_dual_stack = probe.is_dual_stack;
+            if !end.is_idle {
+                end.fail(probe.started, probe.is_rejected);
+            }
+        }
+    }
+
+    fn ends_of(&mut self, target: usize) -> &mut [Option<FarEnd>; 2] {
+        if self.targets.len() <= target {
+            self.targets.resize_with(target + 1, || None);
+        }
+        self.targets[target].get_or_insert_default()
+    }
+
+    /// Records any response from `ip` to new contact that began at `sent`.
+    pub fn record_response(&mut self, ip: IpAddr, sent: Mono) {
+        let answers = &mut self.answers[side_of(ip)];
+        answers.any = answers.any.max(Some(sent));
+    }
+
+    pub fn record_proof(&mut self, ip: IpAddr, sent: Mono) {
+        let answers = &mut self.answers[side_of(ip)];
+        answers.proof = answers.proof.max(Some(sent));
+    }
+
+    pub fn record_agent_message(&mut self, ip: IpAddr, now: Mono) {
+        self.agents.retain(|agent| agent.ip != ip);
+        self.agents.truncate(DOUBT_NETWORKS_MAX - 1);
+        self.agents.insert(0, FarEnd::new(ip, 0, host_no(&ip), now));
+        self.record_proof(ip, now);
+    }
+
+    /// Records that new contact with the manager at `ip` has succeeded.
+    pub fn record_manager_reached(&mut self, ip: IpAddr, sent: Mono) {
+        let answers = &mut self.answers[side_of(ip)];
+        answers.manager = answers.manager.max(Some(sent));
+        let end = &mut self.manager(ip).end;
+        end.reset();
+        end.has_worked = true;
+        end.tried_at = end.tried_at.max(sent);
+    }
+
+    /// Records that a connection to the manager at `ip` was refused or got no response.
+    pub fn record_manager_missed(&mut self, ip: IpAddr, sent: Mono, is_refused: bool) {
+        if sent >= self.forgiven_at[side_of(ip)] {
+            self.manager(ip).end.fail(sent, is_refused);
+        }
+    }
+
+    /// Records a message on an existing connection. Returns whether that is all the contact that the
+    /// agent can have across its line.
+    pub fn record_manager_message(&mut self, ip: IpAddr, now: Mono) -> bool {
+        let has_targets = self.target_ends(Family::Any).next().is_some();
+        let manager = self.manager(ip);
+        manager.heard_at = Some(now);
+        manager.end.has_worked = true;
+        if manager.end.failures == 0 || !(manager.is_dialled() || manager.answers_echo) {
+            manager.end.reset();
+        }
+        !(has_targets || manager.is_dialled() || manager.answers_echo)
+    }
+
+    /// Registers a manager that this agent dials. See [`FarEnds::record_failure`] for `is_presumed`.
+    pub fn set_manager_port(&mut self, ip: IpAddr, port: u16, is_presumed: bool) {
+        let end = &mut self.manager(ip).end;
+        end.port = port;
+        end.has_worked |= is_presumed;
+    }
+
+    fn manager(&mut self, ip: IpAddr) -> &mut Manager {
+        let known = self.managers.iter().position(|manager| manager.end.ip == ip);
+        let index = known.unwrap_or_else(|| {
+            let end = FarEnd { has_worked: false, ..FarEnd::new(ip, 0, MANAGER_HOST, Mono(0)) };
+            self.managers.push(Manager { end, heard_at: None, answers_echo: false });
+            self.managers.len() - 1
+        });
+        &mut self.managers[index]
+    }
+
+    /// Returns the port at which the manager at `ip` can be tested.
+    pub fn manager_port(&self, ip: IpAddr) -> Option<u16> {
+        let manager = self.managers.iter().find(|manager| manager.end.ip == ip)?;
+        (manager.end.port != 0).then_some(manager.end.port)
+    }
+
+    /// Returns whether messages from the manager at `ip` are arriving.
+    pub fn is_connected(&self, ip: IpAddr) -> bool {
+        self.managers.iter().any(|manager| manager.end.ip == ip && manager.heard_at.is_some())
+    }
+
+    /// Returns the public manager whose port was tried longest ago. With `only_failing`, it must
+    /// have missed new contact while its old connection lives, so that no redial will test it.
+    pub fn manager_to_test(&self, only_failing: bool) -> Option<IpAddr> {
+        let managers = self.public_managers(Family::Any).filter(|manager| {
+            let is_failing = manager.is_lost() && manager.heard_at.is_some();
+            manager.is_dialled() && (!only_failing || (is_failing && !manager.end.is_rejected))
+        });
+        Some(managers.min_by_key(|manager| manager.end.tried_at)?.end.ip)
+    }
+
+    /// Records the outcome of a ping of `ip`. Returns whether it shows that a lost far end is back.
+    pub fn record_echo(&mut self, ip: IpAddr, sent: Mono, has_replied: bool) -> bool {
+        let mut has_returned = false;
+        let mut managers = self.managers.iter_mut();
+        if let Some(manager) =
+            managers.find(|manager| manager.end.ip == ip && manager.end.port == 0)
+        {
+            manager.answers_echo |= has_replied;
+            // A manager that has sent nothing may have been stopped, which no ping shows.
+            if has_replied && manager.heard_at.is_some() {
+                has_returned = manager.is_lost();
+                self.record_manager_reached(ip, sent);
+            } else if !has_replied && manager.answers_echo && sent > manager.end.tried_at {
+                self.record_manager_missed(ip, sent, false);
+            }
+        }
+        if has_replied {
+            let answers = &mut self.answers[side_of(ip)];
+            answers.echo = answers.echo.max(Some(sent));
+        }
+        for end in self.ends_mut().filter(|end| end.is_idle && end.ip == ip) {
+            has_returned |= has_replied && end.stopped_at.is_some();
+            end.tried_at = sent;
+        }
+        has_returned
+    }
+
+    /// Returns the address in `family` that targets have fallen back from and that was tried longest
+    /// ago. Only a ping can show that it works again.
+    pub fn abandoned(&self, family: Family) -> Option<IpAddr> {
+        let ends = self.target_ends(family).map(|(_, end)| end);
+        let abandoned = ends.filter(|end| end.is_idle && end.stopped_at.is_some());
+        Some(abandoned.min_by_key(|end| end.tried_at)?.ip)
+    }
+
+    /// Discards the failures of idle addresses, because this host can't ping them.
+    pub fn forget_abandoned(&mut self) {
+        self.ends_mut().filter(|end| end.is_idle).for_each(FarEnd::reset);
+    }
+
+    /// Discards the failures in `family` that belong to an outage from `since` until `now`.
+    pub fn forgive(&mut self, family: Family, since: Mono, now: Mono) {
+        for (side, spared) in [Family::V6, Family::V4].into_iter().enumerate() {
+            if family != spared {
+                self.forgiven_at[side] = now;
+            }
+        }
+        for end in self.ends_mut().filter(|end| family.includes(end.ip)) {
+            if end.stopped_at.is_some_and(|at| since.since(at) < TOGETHER) {
+                end.reset();
+            }
+        }
+    }
+
+    /// Returns when the next message of a manager is overdue.
+    pub fn next_at(&self) -> Option<Mono> {
+        let heard = self.public_managers(Family::Any).filter_map(|manager| manager.heard_at);
+        Some(heard.min()?.after(CONTACT_TIMEOUT))
+    }
+
+    /// Marks the managers whose messages are overdue as stopped, and returns whether there were any.
+    pub fn expire_messages(&mut self, now: Mono) -> bool {
+        let mut has_expired = false;
+        for Manager { end, heard_at, .. } in &mut self.managers {
+            if let Some(at) = heard_at.take_if(|at| now.since(*at) >= CONTACT_TIMEOUT) {
+                end.stopped_at.get_or_insert(at.after(KEEPALIVE).max(end.tried_at.after(TICK)));
+                has_expired = true;
+            }
+        }
+        has_expired
+    }
+
+    pub fn retain_managers(&mut self, is_known: impl Fn(IpAddr) -> bool) {
+        self.managers.retain(|manager| is_known(manager.end.ip));
+    }
+
+    fn ends_mut(&mut self) -> impl Iterator<Item = &mut FarEnd> {
+        let targets = self.targets.iter_mut().flatten().flat_map(|ends| ends.iter_mut().flatten());
+        targets.chain(self.managers.iter_mut().map(|manager| &mut manager.end))
+    }
+
+    fn target_ends(&self, family: Family) -> impl Iterator<Item = (usize, &FarEnd)> {
+        (0..2 * self.targets.len()).filter_map(move |slot| {
+            let end = self.targets[slot / 2].as_ref()?[slot % 2].as_ref()?;
+            family.includes(end.ip).then_some((slot / 2, end))
+        })
+    }
+
+    fn public_managers(&self, family: Family) -> impl Iterator<Item = &Manager> {
+        self.managers.iter().filter(move |manager| {
+            let ip = manager.end.ip;
+            family.includes(ip) && AddressScope::classify(ip, |_| false) == AddressScope::Public
+        })
+    }
+
+    /// Returns when the target with this index stopped, if it is a far end that is failing.
+    pub fn stopped_at(&self, target: usize) -> Option<Mono> {
+        let ends = self.targets.get(target)?.as_ref()?.iter().flatten();
+        ends.filter(|end| end.has_worked && !end.is_idle).find_map(|end| end.stopped_at)
+    }
+
+    /// Returns whether any far end in `family` is failing.
+    pub fn has_failure(&self, family: Family) -> bool {
+        self.target_ends(family).any(|(_, end)| end.stopped_at.is_some())
+            || self.public_managers(family).any(|manager| manager.end.stopped_at.is_some())
+    }
+
+    /// Returns when the first target that has addresses only in `family` began to fail, among those
+    /// that stopped with that family at `since` or later.
+    pub fn first_victim(&self, family: Family, since: Mono) -> Option<Mono> {
+        let ends = self.target_ends(family).filter(|(_, end)| !end.is_idle && !end.is_dual_stack);
+        ends.filter_map(|(_, end)| end.stopped_at).filter(|at| *at >= since).min()
+    }
+
+    /// Returns when anything in `family` last responded, even on an old connection.
+    pub fn alive_at(&self, family: Family) -> Option<Mono> {
+        let answers = self.answers(family);
+        let messages = self.public_managers(family).filter_map(|manager| manager.heard_at);
+        answers.any.max(answers.echo).max(messages.max())
+    }
+
+    fn answers(&self, family: Family) -> Answers {
+        let [v4, v6] = self.answers;
+        match family {
+            Family::V4 => v4,
+            Family::V6 => v6,
+            Family::Any => Answers {
+                any: v4.any.max(v6.any),
+                echo: v4.echo.max(v6.echo),
+                proof: v4.proof.max(v6.proof),
+                manager: v4.manager.max(v6.manager),
+            },
+        }
+    }
+
+    /// Collects what the far ends in `family` show about the line.
+    pub fn survey(&self, family: Family, circumstances: Circumstances, now: Mono) -> Survey {
+        let answers = self.answers(family);
+        // A fallback says something about one family, but nothing about the line as a whole.
+        let targets = self
+            .target_ends(family)
+            .filter(|(_, end)| !end.is_idle || (end.stopped_at.is_some() && family != Family::Any));
+        let targets: Vec<(usize, &FarEnd)> = targets.collect();
+        let managers: Vec<&Manager> = self.public_managers(family).collect();
+
+        let mut survey = Survey::default();
+        let agents = self.agents.iter().filter(|agent| family.includes(agent.ip)).collect();
+        let candidates = Candidates { targets, managers, agents, answers, circumstances, now };
+        candidates.find_silence(&mut survey);
+        candidates.find_lost(&mut survey);
+        survey
+    }
+}
+
+/// The far ends that one [`Survey`] covers.
+struct Candidates<'e> {
+    targets: Vec<(usize, &'e FarEnd)>,
+    managers: Vec<&'e Manager>,
+    agents: Vec<&'e FarEnd>,
+    answers: Answers,
+    circumstances: Circumstances,
+    now: Mono,
+}
+
+impl Candidates<'_> {
+    fn ends(&self) -> impl Iterator<Item = &FarEnd> {
+        let managers = self.managers.iter().map(|manager| &manager.end);
+        self.targets.iter().map(|(_, end)| *end).chain(managers)
+    }
+
+    fn awaits_agent(&self) -> bool {
+        self.agents.iter().any(|agent| self.now.since(agent.tried_at) < CONTACT_TIMEOUT)
+    }
+
+    /// Finds out whether nothing has responded since a public address failed to.
+    fn find_silence(&self, survey: &mut Survey) {
+        let responded = self.answers.any.max(self.answers.echo);
+        let unanswered = self.ends().filter_map(|end| {
+            let stopped_at = end.stopped_at.filter(|_| !end.is_rejected)?;
+            (Some(stopped_at.max(end.tried_at)) > responded).then_some(stopped_at)
+        });
+        let Some(first) = unanswered.min() else { return };
+        let since = first.max(responded.map_or(first, |at| at.after(TICK)));
+        survey.silent_since = Some(since);
+        survey.evidence.is_silent = true;
+
+        let Some(router_since) = self.circumstances.router_silent_since else { return };
+        let may_respond = self.awaits_agent()
+            || self.ends().any(|end| end.has_worked && end.stopped_at.is_none());
+        survey.evidence.may_respond = (may_respond || self.circumstances.has_unprobed)
+            && self.now.since(since.max(router_since)) < self.circumstances.patience;
+    }
+
+    /// Finds the far ends that have stopped together, and those that may yet turn out to.
+    fn find_lost(&self, survey: &mut Survey) {
+        let Answers { any, echo, proof, manager } = self.answers;
+        let stops = self.ends().filter(|end| end.has_worked).filter_map(|end| end.stopped_at);
+        let Some(latest) = stops.max().filter(|at| Some(*at) > proof) else { return };
+        let is_manager_reached = self.managers.iter().any(|m| m.reached_at() >= Some(latest));
+        let disproved_at = if is_manager_reached { proof } else { proof.max(manager) };
+        // While nothing responds, failures belong together however slowly the probes find them.
+        let together_at = latest.min(any.unwrap_or_default());
+        let is_recent = |at: Mono| Some(at) > disproved_at && together_at.since(at) <= TOGETHER;
+        let has_stopped = |end: &FarEnd| end.has_worked && end.stopped_at.is_some_and(is_recent);
+
+        let mut stopped: Vec<&FarEnd> = self.ends().filter(|end| has_stopped(end)).collect();
+        stopped.sort_unstable_by_key(|end| end.stopped_at);
+        let mut count = Count::default();
+        for end in &stopped {
+            if count.add(end) && count.networks.len() <= WIDESPREAD_MIN {
+                survey.asked_at = end.stopped_at.unwrap_or(latest);
+            }
+        }
+        let Some(first) = stopped.first() else { return };
+        survey.lost_since = first.stopped_at;
+        let asked_at = Some(survey.asked_at);
+
+        let mut lost = Count::default();
+        let mut awaited = Vec::new();
+        let evidence = &mut survey.evidence;
+        let is_open = WEB_PORTS.map(|port| {
+            let mut ends = self.targets.iter().filter(|(_, end)| end.port == port);
+            ends.any(|(_, end)| end.stopped_at.is_none() && Some(end.tried_at) >= asked_at)
+        });
+        for &(index, end) in self.targets.iter().filter(|(_, end)| end.has_worked) {
+            // Whether a host or a portal has answered on a web port, it will do so again.
+            let web_index = WEB_PORTS.iter().position(|port| *port == end.port);
+            if !has_stopped(end) {
+                let is_untried = end.stopped_at.is_none() && web_index.is_none_or(|i| !is_open[i]);
+                awaited.extend(is_untried.then_some((index, end)));
+            } else if end.is_idle || end.failures >= self.circumstances.failures_min {
+                lost.add(end);
+                survey.has_fallback |= end.is_idle;
+                survey.last_failure = survey.last_failure.max(Some((end.tried_at, index)));
+            } else {
+                awaited.push((index, end));
+            }
+        }
+        for manager in self.managers.iter().filter(|m| m.end.has_worked && !is_manager_reached) {
+            if !manager.is_lost() {
+                survey.wants_manager = true;
+                count.add(&manager.end);
+            } else if has_stopped(&manager.end) {
+                evidence.is_manager_lost = true;
+                lost.add(&manager.end);
+            }
+        }
+        // Any message from an agent is proof, so these have all been silent since the targets stopped.
+        for agent in
+            self.agents.iter().filter(|agent| survey.asked_at.since(agent.tried_at) <= TOGETHER)
+        {
+            count.add(agent);
+            if self.now.since(agent.tried_at) >= CONTACT_TIMEOUT {
+                lost.add(agent);
+            }
+        }
+
+        evidence.is_manager_reached = is_manager_reached;
+        evidence.has_response = any >= asked_at;
+        evidence.has_web_success = is_open.contains(&true);
+        evidence.has_echo = echo >= asked_at;
+        evidence.is_only_web_lost =
+            stopped.iter().all(|end| is_web_port(end.port)) && !evidence.is_manager_lost;
+        evidence.networks.lost = lost.networks.len();
+        evidence.addresses.lost = lost.addresses.len();
+        let waited = self.now.since(survey.asked_at);
+        if waited >= self.circumstances.patience {
+            survey.wants_manager = false;
+            return;
+        }
+
+        // Prefer the targets that can give proof, and then those in other networks.
+        for is_preferred in [true, false] {
+            for (index, end) in awaited.iter().filter(|(_, e)| is_web_port(e.port) != is_preferred)
+            {
+                let is_new =
+                    count.add(end) || end.stopped_at.is_some() || awaited.len() <= WITNESSES_MAX;
+                if is_new && survey.witnesses.len() < WITNESSES_MAX {
+                    survey.witnesses.push(*index);
+                }
+            }
+        }
+        let unprobed = if self.circumstances.has_unprobed { WIDESPREAD_MIN } else { 0 };
+        let tally =
+            |lost: usize, all: usize| Tally { lost, awaited: all.saturating_sub(lost) + unprobed };
+        evidence.networks = tally(lost.networks.len(), count.networks.len());
+        evidence.addresses = tally(lost.addresses.len(), count.addresses.len());
+        let awaits_echo = evidence.has_response
+            && (evidence.has_web_success || evidence.is_only_web_lost)
+            && !(evidence.has_echo || is_manager_reached)
+            && waited < ECHO_PATIENCE;
+        evidence.is_awaiting = !awaited.is_empty()
+            || survey.wants_manager
+            || unprobed > 0
+            || awaits_echo
+            || self.awaits_agent();
+    }
+}
+
+/// The distinct networks and addresses of some far ends, up to [`DOUBT_NETWORKS_MAX`] of each.
+#[derive(Default)]
+struct Count {
+    hosts: Vec<u64>,
+    networks: Vec<IpAddr>,
+    addresses: Vec<IpAddr>,
+}
+
+impl Count {
+    /// Adds a far end unless its name has been counted. Returns whether it is in a new network.
+    fn add(&mut self, end: &FarEnd) -> bool {
+        let network = network_of(end.ip);
+        let is_new_network = !self.networks.contains(&network);
+        let is_new_address =
+            self.addresses.len() < WIDESPREAD_MIN && !self.addresses.contains(&end.ip);
+        let is_full = self.networks.len() >= DOUBT_NETWORKS_MAX;
+        if is_full || !(is_new_network || is_new_address) || self.hosts.contains(&end.host) {
+            return false;
+        }
+        self.hosts.push(end.host);
+        self.addresses.push(end.ip);
+        self.networks.extend(is_new_network.then_some(network));
+        is_new_network
+    }
+}

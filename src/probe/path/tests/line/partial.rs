@@ -1,0 +1,251 @@
+//! Tests lines that fail only in part, and hosts that lack some of the means to test them.
+
+use super::*;
+
+const FAULT: Range<u64> = 100..200;
+const SHOP: &str = "192.0.2.10";
+const MANAGER_V6: &str = "2001:db8:9::99";
+
+/// A branch with a NAS, a manager on the internet that settles doubts, and these websites.
+fn branch(websites: &[&str]) -> Line {
+    let hosts: Vec<Host> = [NAS].iter().chain(websites).map(|address| host(address, 443)).collect();
+    Line { has_manager: true, settles_doubts: true, length_s: 400, ..Line::new(&hosts) }
+}
+
+impl Log {
+    /// Returns each doubt as it was last reported, with its seconds.
+    fn doubts(&self) -> Vec<(Doubt<Mono>, Range<u64>)> {
+        let mut doubts = Vec::new();
+        let mut current: Option<Doubt<Mono>> = None;
+        for (second, findings) in &self.outcome.reports {
+            let previous = std::mem::replace(&mut current, findings.doubt);
+            let has_ended =
+                |doubt: &Doubt<Mono>| current.is_none_or(|next| next.since != doubt.since);
+            doubts.extend(
+                previous.filter(has_ended).map(|doubt| (doubt, doubt.since.0 / S..*second)),
+            );
+        }
+        doubts.extend(current.map(|doubt| (doubt, doubt.since.0 / S..u64::MAX)));
+        doubts
+    }
+
+    /// Returns the only doubt, after checking that it matches [`FAULT`] and excused nothing.
+    #[track_caller]
+    fn doubt(&self) -> Doubt<()> {
+        let doubts = self.doubts();
+        let [(doubt, Range { start: 100..=115, end: 200..=215 })] = doubts[..] else {
+            panic!("{doubts:?}");
+        };
+        self.outcome.assert_faults(None, None);
+        doubt.starting_at(())
+    }
+
+    fn connections(&self) -> Vec<Mono> {
+        let connections = self.outcome.pings.iter().filter(|ping| ping.port().is_some());
+        connections.map(|ping| ping.sent).collect()
+    }
+
+    /// Returns where the loss was placed, if the line has been degraded.
+    fn place(&self) -> Option<LossPlace> {
+        let mut degraded = self.qualities.iter().filter(|(_, quality)| quality.degraded.is_some());
+        degraded.next().map(|(_, quality)| quality.figures.place)
+    }
+}
+
+fn doubt(networks: u64, manager: bool, evidence: Option<PathEvidence>) -> Doubt<()> {
+    Doubt { since: (), family: Family::Any, networks, manager, evidence }
+}
+
+#[test]
+fn lost_far_ends_are_left_to_the_manager_while_the_router_answers() {
+    for (block, websites, expected) in [
+        (Block::Core, &[][..], doubt(1, true, None)),
+        (Block::Core, &[SHOP], doubt(2, true, None)),
+        (Block::Core, &[SHOP, WEB], doubt(3, true, Some(Networks))),
+        (Block::TlsPortal, &[SHOP, WEB], doubt(3, true, Some(Networks))),
+        (Block::Refusal, &[SHOP], doubt(2, true, None)),
+        (Block::OnlyManager, &[SHOP, WEB], doubt(2, false, None)),
+        (Block::OnlyManager, &THREE_NETWORKS, doubt(3, false, None)),
+    ] {
+        for seed in seeds(3) {
+            let line = Line { block: (block, FAULT), ..branch(websites) };
+            let log = line.run(seed);
+            assert_eq!(log.doubt(), expected, "{block:?} {websites:?}, seed {seed}");
+            assert!(log.outcome.excused.iter().all(|count| *count == 0), "{block:?} {websites:?}");
+            assert_eq!(log.changes(), []);
+        }
+    }
+}
+
+#[test]
+fn one_dead_network_raises_no_doubt_and_is_not_held_back() {
+    for has_ping in [true, false] {
+        let mut line = Line { has_ping, ..branch(&ONE_HOSTER) };
+        line.hosts[1..].iter_mut().for_each(|host| host.down = FAULT);
+        let log = line.run(1);
+        assert_eq!((log.outcome.blame().as_str(), log.doubts()), ("+xxx", vec![]));
+        assert!(log.longest_hold <= Duration::from_secs(9), "{:?}", log.longest_hold);
+    }
+}
+
+#[test]
+fn an_old_connection_does_not_clear_a_line_that_takes_no_new_ones() {
+    for websites in [&[][..], &[SHOP], &THREE_NETWORKS] {
+        let log = Line { block: (Block::FullTable, FAULT), ..branch(websites) }.run(1);
+        assert!(!log.outcome.blame().contains('x'), "{websites:?}");
+        log.outcome.assert_faults(None, Some((Provider, FAULT)));
+    }
+}
+
+#[test]
+fn a_name_counts_once() {
+    let mut monitor = PathMonitor::<()>::default();
+    for target in 0..THREE_NETWORKS.len() {
+        monitor.reset_target(target, true);
+    }
+    for second in (10..100).step_by(10) {
+        for (target, address) in THREE_NETWORKS.into_iter().enumerate() {
+            let probe = observation(target, ip(address), second < 50, Mono(second * S));
+            monitor.record_result(Observation { host: 7, ..probe }, (), Mono(second * S));
+        }
+        monitor.advance(Mono((second + 1) * S));
+        let findings = monitor.summary().findings;
+        assert_eq!((findings.line, findings.doubt), (None, None), "{second}");
+    }
+}
+
+#[test]
+fn addresses_that_have_never_answered_are_no_far_ends() {
+    let hosts = THREE_NETWORKS.map(|address| Host { down: ALWAYS, ..host(address, 22) });
+    let log = Line { length_s: 200, ..Line::new(&hosts) }.run(1);
+    assert_eq!((log.outcome.blame().as_str(), log.doubts()), ("xxx", vec![]));
+
+    // After a restart, the agent only remembers that it had some.
+    let saved = LineState { families: Some(Family::V4), ..LineState::default() };
+    assert_eq!(Line { saved, length_s: 200, ..Line::new(&hosts) }.run(1).outcome.blame(), "ooo");
+}
+
+#[test]
+fn a_dead_family_is_reported_only_if_a_target_fails_because_of_it() {
+    for websites in [&[SHOP][..], &THREE_NETWORKS] {
+        let line = Line { manager: MANAGER_V6, block: (Block::Ipv4, FAULT), ..branch(websites) };
+        let doubt = line.run(1).doubt();
+        assert_eq!((doubt.family, doubt.evidence), (Family::V4, Some(Provider)), "{websites:?}");
+
+        let mut line = line;
+        for (index, host) in line.hosts.iter_mut().enumerate().skip(1) {
+            host.fallback = Some(ip(&format!("2001:db{index}::10")));
+        }
+        let log = line.run(1);
+        assert_eq!((log.doubts(), &log.dead_families[..]), (vec![], &[Family::V4][..]));
+        assert_eq!(log.summary.dead_family, None);
+        log.outcome.assert_faults(None, None);
+    }
+}
+
+#[test]
+fn the_only_target_of_a_family_can_be_down_by_itself() {
+    let mut line = Line { manager: MANAGER_V6, ..branch(&[SHOP]) };
+    line.hosts[1].down = FAULT;
+    let log = line.run(1);
+    assert_eq!((log.outcome.blame().as_str(), log.doubts()), ("+x", vec![]));
+    assert_eq!(log.dead_families, []);
+}
+
+#[test]
+fn loss_is_placed_at_the_first_hop_that_shares_it() {
+    use LossPlace::{Lan, ManagerPath};
+    for (hop, manager, websites, expected) in [
+        (Hop::Lan, MANAGER, &[SHOP][..], Lan),
+        (Hop::Lan, MANAGER, &[], Lan),
+        (Hop::Line, MANAGER, &[SHOP], LossPlace::Line),
+        (Hop::Line, MANAGER, &[], LossPlace::Line),
+        (Hop::Core, MANAGER, &[SHOP], LossPlace::Line),
+        (Hop::Core, MANAGER, &[], ManagerPath),
+        (Hop::Line, "10.8.0.1", &[], ManagerPath),
+    ] {
+        for seed in seeds(4) {
+            let line =
+                Line { manager, lossy_hop: hop, loss: (36, 100..u64::MAX), ..branch(websites) };
+            let log = line.run(seed);
+            let context = format!("{hop:?} {manager} {websites:?}, seed {seed}");
+            assert_eq!(log.place(), Some(expected), "{context}");
+            let last = log.figures().last().unwrap();
+            assert!((250..470).contains(&last.degraded_per_mille.unwrap()), "{context}: {last:?}");
+            assert_eq!(last.private, manager != MANAGER);
+        }
+    }
+}
+
+#[test]
+fn one_lossy_target_stays_unconfirmed() {
+    for has_ping in [true, false] {
+        for has_manager in [true, false] {
+            let mut line = Line { has_manager, has_ping, length_s: 1800, ..branch(&[SHOP]) };
+            line.hosts[1].loss = 36;
+            for seed in seeds(2) {
+                let log = line.run(seed);
+                let last = log.figures().last().unwrap();
+                assert_eq!(log.changes(), [], "seed {seed}: {line:?}");
+                assert!(last.unconfirmed || (has_manager && last.lost == 0), "{last:?} {line:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_late_reply_is_latency() {
+    for (seed, interval_s) in seeds(3).zip([1, 10, 10].into_iter().cycle()) {
+        let log = Line { slow: 100..u64::MAX, interval_s, ..branch(&[SHOP, WEB]) }.run(seed);
+        let latency = log.figures().last().unwrap().latency.unwrap();
+        assert!((2_000_000..4_100_000).contains(&latency.p50_us), "{latency:?}");
+        assert!(log.loss() < 2.0 && log.changes().is_empty(), "{}", log.loss());
+        assert_eq!(log.summary.line.addresses.provider, Some(ip(PROVIDER)));
+        assert_eq!(log.doubts(), []);
+        log.outcome.assert_faults(None, None);
+    }
+}
+
+#[test]
+fn the_end_of_the_loss_is_reported_before_the_line_has_recovered() {
+    let log = Line { loss: (30, 100..400), length_s: 620, ..branch(&[SHOP]) }.run(1);
+    for (second, quality) in log.qualities.iter().filter(|(_, quality)| quality.degraded.is_some())
+    {
+        let expected = match second {
+            ..400 => false,
+            470.. => true,
+            _ => continue,
+        };
+        assert_eq!(quality.figures.recovering, expected, "{second}");
+    }
+    assert!(log.figures().last().unwrap().recovering);
+}
+
+#[test]
+fn without_ping_connections_find_loss_and_stay_within_a_firewalls_limit() {
+    for seed in seeds(4) {
+        let line = Line { has_ping: false, length_s: 1500, ..branch(&[SHOP]) };
+        let log = Line { loss: (25, 600..u64::MAX), ..line }.run(seed);
+        assert_eq!(log.place(), Some(LossPlace::Line), "seed {seed}");
+        let connections = log.connections();
+        assert!(connections.iter().filter(|at| at.0 < 600 * S).count() <= 10);
+        assert!(connections.windows(5).all(|five| five[4].since(five[0]).as_secs() > 31));
+    }
+}
+
+#[test]
+fn a_healthy_line_with_ping_gets_no_connections() {
+    for websites in [&[][..], &[SHOP]] {
+        assert_eq!(branch(websites).run(1).connections(), [], "{websites:?}");
+    }
+}
+
+#[test]
+fn on_the_router_the_first_hop_is_the_provider_and_a_cut_is_the_line() {
+    let mut line = Line { is_router: true, cuts: vec![FAULT], ..branch(&[SHOP]) };
+    line.hosts[0].down = FAULT;
+    let log = line.run(1);
+    assert_eq!(log.outcome.blame(), "xo");
+    assert_eq!(log.summary.line.addresses.provider, Some(ip(PROVIDER)));
+    log.outcome.assert_faults(None, Some((Provider, FAULT)));
+}
