@@ -279,7 +279,6 @@ impl Offer {
 
 /// Any line of the protocol other than a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "a message is handled at once, and never stored")]
 pub enum Message {
     Open(Open),
     Hello(ProvenHello),
