@@ -86,6 +86,18 @@ impl RunLog {
         }
     }
 
+    /// Records that the spool's files for a run of an earlier process end at `last`.
+    ///
+    /// The saved ranges can be [`SAVE_EVERY`] old. If the run had a manager, any later record may
+    /// have been sent too, so those records count as in flight.
+    pub fn record_stored(&mut self, epoch: Epoch, order: u64, last: u64) {
+        let run = self.all.iter_mut().find(|run| run.epoch == epoch);
+        if let Some(run) = run.filter(|run| run.last < last && !run.left_over.is_empty()) {
+            run.left_over.insert(0, InFlight { acknowledged: run.last, sent: last });
+        }
+        self.record_last_seq(epoch, order, last);
+    }
+
     /// Returns whether the caller should save the list of runs now. If so, marks the list as saved
     /// and schedules the next save.
     pub fn take_save_due(&mut self, now: Mono) -> bool {
@@ -97,8 +109,7 @@ impl RunLog {
         is_due
     }
 
-    /// Marks the run log as unsaved after a failed write, and makes the next attempt due
-    /// immediately.
+    /// Marks the run log as unsaved, and makes the next save due immediately.
     pub fn mark_unsaved(&mut self) {
         self.is_dirty = true;
         self.save_at = Mono(0);
@@ -106,8 +117,12 @@ impl RunLog {
 
     /// Sets the ranges of records in `epoch` that have been sent but not yet acknowledged.
     pub fn set_in_flight(&mut self, epoch: Epoch, in_flight: Vec<InFlight>) {
-        if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
-            run.in_flight = in_flight;
+        let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) else { return };
+        let is_first_manager = run.in_flight.is_empty() && !in_flight.is_empty();
+        run.in_flight = in_flight;
+        // After a restart, `record_stored` needs to know that the run had a manager.
+        if is_first_manager {
+            self.mark_unsaved();
         }
     }
 

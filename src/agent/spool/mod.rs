@@ -123,7 +123,7 @@ impl Spool {
         }
         let mut runs = RunLog::open(data)?;
         for stored in index.epochs() {
-            runs.record_last_seq(stored.epoch, stored.order, stored.last());
+            runs.record_stored(stored.epoch, stored.order, stored.last());
         }
         let order = index.next_order().max(runs.next_order());
         let header = SegmentHeader::new(agent, Epoch(clock::random()), order);

@@ -506,6 +506,35 @@ fn restart(rig: &mut Rig, limit: u64) {
     rig.spool = open(limit, FLUSH_DEFAULT);
 }
 
+/// The run ends less than `SAVE_EVERY` after it began. The next one has no link, and fills the spool.
+#[test]
+fn a_summary_after_a_restart_costs_no_result_that_a_manager_lacks() {
+    const LIMIT: u64 = 1 << 20;
+    for delivered in [0, 200] {
+        let mut rig = Rig::new(LIMIT);
+        let epoch = rig.spool.epoch;
+        for (seconds, sent) in [(0..1, 10), (1..10, 100), (10..50, delivered)] {
+            probe(&rig, seconds, 0);
+            rig.pass(SYNC_PLAIN_EVERY);
+            if delivered > 0 {
+                rig.spool.set_in_flight(epoch, vec![InFlight { acknowledged: sent, sent }]);
+            }
+        }
+        restart(&mut rig, LIMIT);
+        probe(&rig, 100..2_000, 0);
+        rig.pass(SYNC_PLAIN_EVERY);
+
+        let records = read(&rig.spool, rig.spool.ranges()[0], delivered);
+        let results = records.iter().map(|record| match &record.body {
+            Body::Summary { of, .. } => of.iter().map(|summary| summary.count).sum(),
+            body => u64::from(matches!(body, Body::Result(_))),
+        });
+        assert_eq!(results.sum::<u64>(), 500 - delivered);
+        // A run that never had a manager is still summarised whole.
+        assert_eq!(records.len() == 1, delivered == 0);
+    }
+}
+
 #[test]
 fn short_runs_cost_disk_space_and_have_no_other_limit() {
     let mut rig = Rig::new(64 << 20);
